@@ -1,17 +1,18 @@
-"""The messaging layer: heartbeats, authenticated links, agreed views, quorum inputs, and the supervisor of the node.
+"""The messaging layer: heartbeats, authenticated links, membership, quorum and supervision of the node's daemons.
 
-It knows nothing of resources. What it tells the controller is in `messages`; how the controller reaches it, in
-`client`. `node.HeartbeatNode` is the core, `layer` what it shares with the one on Corosync, `command` the command
-`heartbeat`. Its rooms, lower ones first:
+This package has no knowledge of resources. `messages` defines its interface to the controller, and `client` connects to
+it. `node.HeartbeatNode` is the core of the native cluster stack, and `command` implements the `heartbeat` command.
 
-    session       reliable, ordered messages between controllers
-    supervision   the node's other daemons
-    config        ha.cf and authkeys
-    crypto        seals of datagrams and streams
-    views         who is a member
-    tiebreak      arbiter and ping nodes, for two nodes
-    quorum        what a view may do
-    network       sockets
-    corosync      the second engine
-    daemon        the process around the core
+Subpackages, from the lowest layer to the highest:
+
+- session: reliable, ordered messages between controllers
+- supervision: starting, restarting and stopping the node's other daemons
+- config: ha.cf, authkeys and corosync.conf
+- crypto: authentication and encryption of datagrams and streams
+- views: failure detection and agreement on the membership
+- tiebreak: the arbiter and ping nodes of two-node clusters
+- quorum: vote counting and watchdog self-fencing
+- network: sockets
+- corosync: the Corosync cluster stack
+- daemon: the I/O shell around the cores
 """

@@ -1,7 +1,7 @@
-"""The daemon's process: `python -m heartbeat --node NAME [--bind ADDRESS]`, with its directories in the environment.
+"""Entry point of the heartbeat daemon: `python -m heartbeat --node NAME [--bind ADDRESS]`.
 
-People use the command `heartbeat`, which starts this in the background. Exit codes are those of LSB init scripts:
-6 for a wrong configuration, 1 for everything else that prevents a start.
+The `heartbeat` command starts this process and passes the node's directories in the environment. Exit codes follow LSB
+init scripts: 6 for an invalid configuration and 1 for any other startup failure.
 """
 
 import asyncio
@@ -35,7 +35,7 @@ FAILED = 1
 
 
 def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
-    """Run the node until it ends. `command_of` says how its children are run."""
+    """Run the daemon and return its exit code. `command_of` supplies the command lines of its child processes."""
     options = dict(zip(arguments[::2], arguments[1::2], strict=False))
     directories = NodeDirectories.from_environment()
     machine = os.uname().nodename
@@ -72,7 +72,7 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
             daemon = CorosyncDaemon(place, config, checked.keys, saved, ask_ring(name), log, command_of)
         else:
             daemon = HeartbeatDaemon(place, config, checked.keys, saved, log, command_of)
-        if kept_engine(directories.state) != config.engine:  # its first start: any other was refused above
+        if kept_engine(directories.state) != config.engine:  # first start; `check_files` rejects later changes
             keep_engine(directories.state, config.engine)
         return asyncio.run(daemon.run(_when_ready(log)))
     except RingUnusable as error:
@@ -85,7 +85,9 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
 
 
 def _when_ready(log: Log) -> Callable[[], None]:
-    """From then on nobody reads our standard output: what may come there (a traceback) goes to the log."""
+    """Return a callback that reports readiness to systemd and redirects later output, such as tracebacks, to
+    the log.
+    """
 
     def ready() -> None:
         notify(os.environ.pop("NOTIFY_SOCKET", ""), "READY=1")

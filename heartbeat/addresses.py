@@ -1,7 +1,7 @@
-"""Addresses of both families as text, and which of its IPv6 addresses a node has on a link. Pure.
+"""Pure helpers for IPv4 and IPv6 address strings, including the selection of a link's local IPv6 address.
 
-A link-local address means something on one interface alone, its zone (RFC 4007). Machines have their own names for
-interfaces, so nodes compare and tell each other addresses without it; it is added for a socket.
+A link-local address is valid only on one interface, called its zone (RFC 4007). Interface names differ between
+machines, so nodes exchange and compare addresses without the zone. The zone is added only for socket calls.
 """
 
 from collections.abc import Iterable, Sequence
@@ -14,7 +14,7 @@ _NETWORK_BITS = 64
 
 
 def parsed(word: str) -> IPv4Address | IPv6Address | None:
-    """Without its zone; None for a name."""
+    """Parse an IP address, ignoring its zone. Return None for a host name."""
     try:
         return ip_address(without_zone(word))
     except ValueError:
@@ -22,37 +22,40 @@ def parsed(word: str) -> IPv4Address | IPv6Address | None:
 
 
 def is_ipv6(word: str) -> bool:
-    """Of an address, or a host name, which is not."""
+    """Return whether `word` is an IPv6 address, as opposed to an IPv4 address or a host name."""
     return ":" in word
 
 
 def is_link_local(word: str) -> bool:
-    """Whether it needs a zone."""
+    """Return whether `word` is an IPv6 link-local address, which requires a zone."""
     return isinstance(address := parsed(word), IPv6Address) and address.is_link_local
 
 
 def is_loopback(word: str) -> bool:
-    """Whether it leads to each machine itself."""
+    """Return whether `word` is a loopback address."""
     return (address := parsed(word)) is not None and address.is_loopback
 
 
 def without_zone(word: str) -> str:
-    """`fe80::1` of `fe80::1%eth0`."""
+    """Remove the zone from an address: `fe80::1%eth0` becomes `fe80::1`."""
     return word.partition("%")[0]
 
 
 def zone_of(word: str) -> str:
-    """`eth0` of `fe80::1%eth0`; empty where it has none."""
+    """Return the zone of an address (`eth0` for `fe80::1%eth0`), or an empty string."""
     return word.partition("%")[2]
 
 
 def on_device(address: str, device: str) -> str:
-    """With the device as its zone, if it needs one."""
+    """Append `device` as the zone if the address is link-local."""
     return f"{without_zone(address)}%{device}" if is_link_local(address) else address
 
 
 def plain(word: str) -> str:
-    """The one way to write an address, without its zone; an IPv4 address inside one of IPv6 as itself. Names stay."""
+    """Return the canonical form of an address, without a zone.
+
+    An IPv4-mapped IPv6 address becomes an IPv4 address. A host name is returned unchanged.
+    """
     address = parsed(word)
     if isinstance(address, IPv6Address) and address.ipv4_mapped:
         return str(address.ipv4_mapped)
@@ -60,17 +63,20 @@ def plain(word: str) -> str:
 
 
 def with_port(address: str, port: int) -> str:
-    """`10.0.0.1:694`, `[fd00::1]:694`."""
+    """Format an address and port, such as `10.0.0.1:694` or `[fd00::1]:694`."""
     return f"[{address}]:{port}" if is_ipv6(address) else f"{address}:{port}"
 
 
 def ip_header_bytes(address: str) -> int:
-    """Of a packet that goes there; an MTU contains them."""
+    """Return the size of the IP header of a packet sent to `address`."""
     return 40 if is_ipv6(address) else 20
 
 
 def common_bits(one: str, other: str) -> int:
-    """With how many equal bits two addresses begin, as far as that tells of their networks; 0 for names."""
+    """Return the length of the common prefix of two addresses, or 0 if either is a host name.
+
+    For link-local addresses only the fixed prefix counts, because the other bits do not identify a network.
+    """
     first, second = parsed(one), parsed(other)
     if first is None or second is None or first.version != second.version:
         return 0
@@ -86,19 +92,20 @@ class OwnAddress:
     address: str
     prefix: int
     is_usable: bool = True
-    """False while it is tried whether another machine has it, and when one has."""
+    """False while duplicate address detection is in progress, or after it found a duplicate."""
     is_temporary: bool = False
     is_deprecated: bool = False
 
     def is_meant(self, address: str, device: str) -> bool:
-        """Whether a line with this address and device names it."""
+        """Return whether an ha.cf line with `address` and `device` refers to this local address."""
         return address == self.address and (device == self.device or not is_link_local(address))
 
 
 def ipv6_ends(own: Sequence[OwnAddress], device: str, named: Iterable[str], *, is_routed: bool) -> list[str]:
-    """The addresses that suit this node alike on a link; none while it has to wait for one.
+    """Return the best local IPv6 addresses for a link, or an empty list if none is usable yet.
 
-    `named`: those of ha.cf, among which its own may be. `is_routed`: a link-local one may not reach all peers.
+    `named` contains the addresses in ha.cf, which may include this node's. `is_routed` means that a link-local address
+    may not reach all peers.
     """
     named = tuple(named)
     if meant := [each for address in named for each in own if each.is_meant(address, device)]:

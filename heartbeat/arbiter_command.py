@@ -1,4 +1,4 @@
-"""`heartbeat arbiter`: run the arbiter of two other machines here, or have systemd do it from now on."""
+"""The `heartbeat arbiter` command, which runs the tiebreaker of a two-node cluster or installs its systemd unit."""
 
 import os
 import subprocess
@@ -16,7 +16,7 @@ UNITS = Path("/etc/systemd/system")
 
 
 def run(directories: NodeDirectories, node: str, port: int | None, bind: str | None) -> int:
-    """Become the arbiter; returns only when that is not possible."""
+    """Replace this process with the arbiter daemon. Return an exit code only on failure."""
     refused = _make_directories(directories)
     if refused == OK:
         command, environment = module_command("heartbeat.tiebreak.arbiter_daemon")
@@ -37,7 +37,7 @@ def _make_directories(directories: NodeDirectories) -> int:
 
 
 def enable(directories: NodeDirectories, command: list[str]) -> int:
-    """Write the unit, start it now and at each boot. `command` runs the arbiter."""
+    """Install, enable and start a systemd unit that runs the arbiter with `command`."""
     if not (directories.config / "authkeys").exists():
         sys.stderr.write(
             f"heartbeat: {directories.config / 'authkeys'} is missing: copy it from a node of the cluster first\n"
@@ -60,6 +60,6 @@ def enable(directories: NodeDirectories, command: list[str]) -> int:
 
 
 def _quoted(word: str) -> str:
-    """A word of a unit's command line. Source: systemd.service(5), "Command lines"."""
+    """Quote an argument for a unit file, as described under "Command lines" in systemd.service(5)."""
     word = word.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%").replace("$", "$$")
     return f'"{word}"' if any(each.isspace() for each in word) else word

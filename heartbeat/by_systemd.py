@@ -1,7 +1,7 @@
-"""A node that systemd runs: whoever types `heartbeat start` gets the same node as after a boot.
+"""Query and control heartbeat.service, so that `heartbeat start` starts the daemon in the same way as a boot.
 
-Started by hand it would belong to the login of whoever typed it, and end with that, or at a shutdown at the same moment
-as its services.
+A daemon started directly would belong to the user's login session. It would be killed when that session ends, or at the
+same time as its resources during a shutdown.
 """
 
 from __future__ import annotations
@@ -20,39 +20,40 @@ from ipc.directories import NodeDirectories
 
 UNIT = "heartbeat.service"
 SYSTEMD = Path("/run/systemd/system")
-"""Is there where systemd is process 1. Source: sd_booted(3)."""
+"""This directory exists if systemd is PID 1; see sd_booted(3)."""
 OURS = "Pacekeeper"
-"""Stands in the description of our unit, and not in that of a classic Heartbeat's."""
+"""The word in the unit's description that distinguishes it from classic Heartbeat's unit."""
 _LOOK_S = 0.1
 _SECONDS = {"y": 31_557_600, "month": 2_629_800, "w": 604_800, "d": 86_400, "h": 3_600, "min": 60, "s": 1, "ms": 1e-3}
-"""The units in which times are shown. Source: systemd.time(7)."""
+"""The length in seconds of each time unit that systemd prints; see systemd.time(7)."""
 
 
 @dataclass(frozen=True, slots=True)
 class Unit:
-    """What systemd says of a unit; all is empty where it did not answer."""
+    """The state of a systemd unit. All fields are empty if systemd did not respond."""
 
     active: str = ""
     sub: str = ""
     job: str = ""
-    """`start`, `stop` or `restart`, which turns into `start` once the unit has stopped; empty: it has none."""
+    """The pending job: `start`, `stop`, `restart` or empty. A restart becomes a start once the unit has stopped."""
     job_waits: bool = False
     main_pid: int = 0
     control_pid: int = 0
-    """The process of ExecStop and the like."""
+    """The PID of the running control command, such as ExecStop."""
     stop_s_max: float = 0.0
-    """TimeoutStopSec; 0: none."""
+    """TimeoutStopSec, or 0 if there is no timeout."""
 
     @property
     def is_stopping(self) -> bool:
-        """Whether it is on its way down, or is to be."""
+        """Whether the unit is stopping or has a pending stop or restart job."""
         return self.active == "deactivating" or self.job in ("stop", "restart")
 
 
 def runs(directories: NodeDirectories, *, otherwise: bool) -> bool:
-    """Whether systemd is to start this node: it has our unit, and nothing is asked for that the unit does not say.
+    """Return whether the daemon should be started through systemd.
 
-    `otherwise`: an option says something of its own.
+    This requires Pacekeeper's unit and default settings. `otherwise` is true if a command-line option overrides a
+    setting of the unit.
     """
     own = any(name.startswith("PACEKEEPER_") for name in os.environ)
     if (
@@ -67,7 +68,7 @@ def runs(directories: NodeDirectories, *, otherwise: bool) -> bool:
 
 
 def has_unit(unit: str) -> bool:
-    """Whether systemd runs this machine and knows it, if only as masked."""
+    """Return whether systemd is running and the unit exists, even if it is masked."""
     return SYSTEMD.is_dir() and _systemctl("show", "--value", "--property=LoadState", unit).stdout.strip() not in (
         "",
         "not-found",
@@ -75,7 +76,10 @@ def has_unit(unit: str) -> bool:
 
 
 def look(unit: str = UNIT) -> Unit:
-    """Ask systemd. The job comes first: what it was to bring about is there when it has ended."""
+    """Query the state of a unit.
+
+    The job is queried first, so that the state reflects any job that is no longer listed.
+    """
     if not SYSTEMD.is_dir():
         return Unit()
     jobs = _systemctl("list-jobs", "--no-legend", "--full", unit).stdout
@@ -84,7 +88,7 @@ def look(unit: str = UNIT) -> Unit:
 
 
 def read_unit(jobs: str, shown: str) -> Unit:
-    """From what `systemctl list-jobs` and `systemctl show` print of one unit."""
+    """Parse the output of `systemctl list-jobs` and `systemctl show` for one unit."""
     _number, _name, job, state = (jobs.split() or [""] * 4)[:4]
     values = dict(line.partition("=")[::2] for line in shown.splitlines())
     parts = re.findall(r"([\d.]+)([a-z]+)", values.get("TimeoutStopUSec", ""))
@@ -100,30 +104,30 @@ def read_unit(jobs: str, shown: str) -> Unit:
 
 
 def wait_while(holds: Callable[[Unit], bool], unit: str = UNIT, *, seconds: float = float("inf")) -> None:
-    """Return when it is not so with a unit any more, or the time is over."""
+    """Poll a unit until the condition `holds` becomes false or the timeout expires."""
     until = time.monotonic() + seconds
     while holds(look(unit)) and time.monotonic() < until:
         time.sleep(_LOOK_S)
 
 
 def order(*words: str) -> str:
-    """Give `systemctl` an order. Returns what went wrong; empty: nothing."""
+    """Run `systemctl` and return its error message, or an empty string on success."""
     done = _systemctl(*words)
     return done.stderr.strip() or f"exit code {done.returncode}" if done.returncode else ""
 
 
 def machine_goes_down() -> bool:
-    """Whether a poweroff or any kind of reboot has begun."""
+    """Return whether a system shutdown or reboot has begun."""
     return _systemctl("is-system-running").stdout.strip() == "stopping"
 
 
 def ask_for_time(seconds: float) -> None:
-    """Have systemd wait so long from now on for this command of a unit, where it would give up before."""
+    """Extend systemd's timeout for the current unit command to at least `seconds` from now."""
     notify(os.environ.get("NOTIFY_SOCKET", ""), f"EXTEND_TIMEOUT_USEC={round(seconds * 1e6)}")
 
 
 def notify(address: str, text: str) -> None:
-    """Tell systemd something, if it listens. Source: sd_notify(3)."""
+    """Send an sd_notify(3) message, unless `address` is empty."""
     if address:
         with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
             sock.connect("\0" + address[1:] if address.startswith("@") else address)
@@ -131,7 +135,7 @@ def notify(address: str, text: str) -> None:
 
 
 def _systemctl(*words: str) -> subprocess.CompletedProcess[str]:
-    # systemctl would tell its own exit code at that socket, as if it were ours
+    # systemctl would report its own exit status on NOTIFY_SOCKET, and systemd would attribute it to this unit.
     environment = {name: value for name, value in os.environ.items() if name != "NOTIFY_SOCKET"}
     try:
         return subprocess.run(["systemctl", *words], capture_output=True, text=True, check=False, env=environment)

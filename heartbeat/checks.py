@@ -1,4 +1,4 @@
-"""Everything about the configuration that can be known before anything is started, told together."""
+"""Validate a node's configuration files before startup and report all problems at once."""
 
 import contextlib
 import os
@@ -26,30 +26,31 @@ from ipc.module_command import module_command
 from ipc.problems import Problem, has_errors, render
 
 APART_S_MAX = 300.0
-"""Where it takes so long it hangs; on a busy machine a second of work may take many, and that keeps no node off."""
+"""The timeout of the checker subprocess. It is generous so that high load does not prevent a node from starting."""
 WITHOUT_PASSWORD = frozenset({"meatware", "null", "ssh", "suicide"})
-"""Types of classic fencing devices that need none."""
+"""Classic STONITH plugins that have no password."""
 
 _OWN_LOGS = {"logfile": "ha-log", "debugfile": "ha-debug"}
 
 
 @dataclass(frozen=True, slots=True)
 class CheckedFiles:
-    """The configuration, when there is no error; and lines for people in any case."""
+    """The result of a configuration check: the messages, and the configuration and keys if there were no errors."""
 
     config: HaConfig | None
     keys: AuthKeys | None
     lines: tuple[str, ...]
     named: ForImport = NOTHING_NAMED
-    """What ha.cf names, also where it has errors."""
+    """The nodes and fence devices listed in ha.cf, available even if the file has errors."""
 
 
 def check_files(
     directories: NodeDirectories, node: str, changed: Mapping[str, bytes] | None = None, only_ipv4: Sequence[str] = ()
 ) -> CheckedFiles:
-    """Read ha.cf and authkeys, and look for the interfaces and names that ha.cf mentions.
+    """Validate ha.cf and authkeys, including the network interfaces and host names that ha.cf refers to.
 
-    `changed`: what one of them is to contain, by its name. `only_ipv4`: nodes whose version knows nothing else.
+    `changed` maps a file name to new content to check in place of the file. `only_ipv4` lists the nodes whose software
+    version does not support IPv6.
     """
     path, secrets = directories.config / "ha.cf", directories.config / "authkeys"
     changed = changed or {}
@@ -87,11 +88,14 @@ def check_files(
 
 
 def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[Problem]:
-    """A node that changed it alone would not hear the others, and each side would take the other one for lost."""
+    """Reject a change of the cluster stack in ha.cf.
+
+    A node that switched alone could not communicate with its peers, and each side would consider the other lost.
+    """
     try:
         last = last_engine(state)
     except PermissionError:
-        return []  # who can't look there can't start the node
+        return []  # this user cannot start the node either
     except (OSError, ValueError) as error:
         return [Problem("error", path, line, f"engine: it is not known which one this node last ran on: {error}")]
     if last in (None, config.engine):
@@ -101,8 +105,8 @@ def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[
 
 
 def _check_ipv4(links: Sequence[Link], needing: Sequence[str], path: Path) -> list[Problem]:
-    """Without a link to them, each side would take the other one for lost."""
-    with contextlib.suppress(LinkError):  # a name that was there a moment ago; who opens the link says so
+    """Reject an IPv6-only configuration that would disconnect the IPv4-only nodes in `needing`."""
+    with contextlib.suppress(LinkError):  # name resolution errors are reported when the link is opened
         if needing and links and all(plan.is_ipv6 for plan in planned(links)):
             names = ", ".join(needing)
             text = f"no IPv4 link is left, and the version on {names} knows no other: it would be cut off"
@@ -111,9 +115,10 @@ def _check_ipv4(links: Sequence[Link], needing: Sequence[str], path: Path) -> li
 
 
 def _unfit_logs(config: HaConfig, made: Path) -> dict[str, str]:
-    """Why log files can't be written where they are wanted, by directive. No cluster stays down for its log.
+    """Return, for each log directive, the reason why its file is not writable. This never prevents a start.
 
-    `made` is the directory for logs, which the start makes. No other one is made: it may be a disk that is not mounted.
+    `made` is the default log directory, which is created at startup. Other directories are not created, because they
+    may belong to an unmounted filesystem.
     """
     unfit = {}
     for name, value in (("logfile", config.logfile), ("debugfile", config.debugfile)):
@@ -129,7 +134,7 @@ def _unfit_logs(config: HaConfig, made: Path) -> dict[str, str]:
 
 
 def _check_secrets(config: HaConfig, path: Path) -> list[Problem]:
-    """Passwords of fencing devices that every user of the machine can read."""
+    """Warn about fence device passwords in world-readable files."""
     problems: list[Problem] = []
     for line, (kind, *words) in ((stonith.line, stonith.words) for stonith in config.stonith):
         device = words[0] if kind == "stonith" else words[1]
@@ -139,7 +144,7 @@ def _check_secrets(config: HaConfig, path: Path) -> list[Problem]:
         try:
             is_open = bool(holder.stat().st_mode & stat.S_IROTH)
         except OSError:
-            continue  # whoever reads it says so
+            continue  # reported when the file is imported
         if is_open:
             text = f"{kind}: every user can read the parameters of {device} in {holder}, passwords among them"
             problems.append(Problem("warning", path, line, text, expected=f"a file for root alone: chmod 600 {holder}"))
@@ -147,9 +152,10 @@ def _check_secrets(config: HaConfig, path: Path) -> list[Problem]:
 
 
 def check_all(directories: NodeDirectories, node: str) -> CheckedFiles:
-    """As `check_files`, and haresources and cib.xml too, with their own parsers in a process of its own.
+    """Validate ha.cf, authkeys, haresources and cib.xml.
 
-    Where the node runs, its ha.cf is compared with those of the other members.
+    The last two are checked in a subprocess. If the node is running, its ha.cf is also compared with that of the other
+    members.
     """
     status = running_status(directories)
     checked = check_files(directories, node, only_ipv4=status.only_ipv4 if status else ())

@@ -1,4 +1,4 @@
-"""How crmd reaches the messaging layer of its node (asyncio)."""
+"""The asyncio client with which the controller connects to the local heartbeat daemon."""
 
 import asyncio
 import os
@@ -19,14 +19,14 @@ _decode = msgspec.msgpack.Decoder(HeartbeatToController).decode
 
 
 class HeartbeatClient:
-    """One attached connection. Its end (`events` is exhausted) means that heartbeat died."""
+    """The controller's connection to the heartbeat daemon. If `events` ends, the daemon has died."""
 
     def __init__(self, connection: unix.Connection) -> None:
         self._connection = connection
 
     @classmethod
     async def connect(cls, directories: NodeDirectories) -> "HeartbeatClient":
-        """Connect and attach as crmd; tried again until heartbeat answers. Bound it with asyncio.timeout."""
+        """Connect and attach as crmd, retrying indefinitely. Use `asyncio.timeout` to limit the wait."""
         while True:
             try:
                 connection = await unix.connect(directories.heartbeat_socket)
@@ -38,11 +38,11 @@ class HeartbeatClient:
             return client
 
     def send(self, message: ControllerToHeartbeat) -> None:
-        """Queue one message; never waits. Lost when heartbeat is gone, which `events` tells."""
+        """Queue a message without blocking. The message is dropped if the daemon has died."""
         self._connection.send(_encode(message))
 
     async def events(self) -> AsyncIterator[HeartbeatToController]:
-        """What heartbeat says, in order: Welcome first. Ends with the connection."""
+        """Yield the daemon's messages in order, starting with `Welcome`, until the connection closes."""
         while (frame := await self._connection.receive()) is not None:
             yield _decode(frame)
 
@@ -52,7 +52,7 @@ class HeartbeatClient:
 
 
 async def ask_status(directories: NodeDirectories) -> Status | None:
-    """What `heartbeat status` is told, over a connection of its own; None where nobody answers."""
+    """Query the heartbeat daemon's status over a new connection. Return None if it does not respond."""
     try:
         async with asyncio.timeout(STATUS_S):
             connection = await unix.connect(directories.heartbeat_socket)

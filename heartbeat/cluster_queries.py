@@ -12,9 +12,9 @@ from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
 
 ANSWER_S_MAX = 20.0
-"""Short, because administrators also restart nodes when the cluster is in trouble."""
+"""The query timeout. It is short because administrators also restart nodes when the cluster is unresponsive."""
 FORCE_VARIABLE = "HEARTBEAT_FORCE"
-"""Set to 1, it means `heartbeat -F`. Earlier versions reject that option but ignore the variable."""
+"""Setting this variable to 1 is equivalent to `-F`. Earlier versions reject the option but ignore the variable."""
 
 Answer = TypeVar("Answer")
 
@@ -34,7 +34,7 @@ def restart_risks(directories: NodeDirectories) -> list[str]:
 
 
 def _query(directories: NodeDirectories, subject: str, kind: type[Answer]) -> Answer | None:
-    """Return None if no controller runs here."""
+    """Run a query in a subprocess and return the decoded result, or None if the local controller is not running."""
     try:
         BlockingConnection(directories.crmd_socket).close()
     except DaemonUnreachable:  # the socket file may be left over from the last run

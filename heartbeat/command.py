@@ -1,4 +1,4 @@
-"""The command `heartbeat`: start, stop, reload and look at a node. Exit codes are those of LSB init scripts."""
+"""The `heartbeat` command, which starts, stops, reloads and queries the local node. Exit codes follow LSB."""
 
 import argparse
 import contextlib
@@ -35,24 +35,24 @@ Answer = TypeVar("Answer", Status, Stopped, FilesTaken)
 
 OK, FAILED, INVALID_ARGUMENT, NOT_RUNNING, NO_PERMISSION, NOT_CONFIGURED = 0, 1, 2, 3, 4, 6
 NOTHING_TO_RELOAD = 7
-"""What LSB calls "program is not running" for everything but `status`."""
+"""The LSB exit code for "program is not running", for all actions except `status`."""
 INTERRUPTED = 130
 START_S_MAX = 30.0
-"""The time for which the daemon waits for a processor does not count."""
+"""The startup timeout, excluding time that the daemon spends waiting for a CPU."""
 RELOAD_S_MAX = 120.0
-"""For names in ha.cf that are looked up."""
+"""The reload timeout, which allows for slow resolution of the host names in ha.cf."""
 STOP_S_MAX = 45 * 60.0
-"""The supervisor's own bounds end before."""
+"""The stop timeout, which is longer than the supervisor's own timeouts."""
 SHARE_OF_NODE = 27 / 28
-"""Of the time that systemd grants at a shutdown; in the rest, the processes end."""
+"""The fraction of systemd's shutdown timeout that is available for stopping resources. The rest is for exiting."""
 
 TELL_EVERY_S = 5.0
 CONFIGURATION = ("ha.cf", "authkeys", "haresources")
 BIND_VARIABLE = "PACEKEEPER_BIND"
 KEEP_VARIABLE = "PACEKEEPER_KEEP"
-"""Names more variables that the daemon keeps for agents, with blanks between them."""
+"""The variable that lists, separated by spaces, additional environment variables to pass on to agents."""
 KEPT_VARIABLES = ("PATH", "LANG", "LC_ALL", "TZ", "HOME", "USER", "LOGNAME", "OCF_ROOT", "NOTIFY_SOCKET")
-"""What of the caller's environment the daemon keeps, beside PACEKEEPER_*: a service must not depend on a shell."""
+"""The variables that the daemon inherits besides PACEKEEPER_*. Resources must not depend on the caller's shell."""
 
 BASES = {
     "majority": "majority",
@@ -64,11 +64,11 @@ BASES = {
 
 
 class _NotPermitted(Exception):
-    """The daemon refuses what this user asks; the text says why."""
+    """The daemon denied this user's request. The message gives the reason."""
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Entry point of the console command."""
+    """Run the `heartbeat` command and return its exit code."""
     options = _parser().parse_args(arguments)
     directories = _directories(options)
     actions: dict[str, Callable[[argparse.Namespace, NodeDirectories], int]] = {
@@ -97,7 +97,7 @@ def main(arguments: list[str] | None = None) -> int:
 
 
 def _names_another_node(options: argparse.Namespace, running: Status | None) -> bool:
-    """Whether `--node` is not the one that runs here; that is told."""
+    """Print an error and return True if `--node` differs from the name of the running local node."""
     if running is None or not options.node or running.node.lower() == options.node.lower():
         return False
     _complain(
@@ -108,7 +108,7 @@ def _names_another_node(options: argparse.Namespace, running: Status | None) -> 
 
 
 class _Parser(argparse.ArgumentParser):
-    """Writes as everything here does: early versions of Python 3.11 fail where nobody reads the help."""
+    """An argument parser that tolerates a closed output pipe, on which early releases of Python 3.11 fail."""
 
     def _print_message(self, message: str, file: object = None) -> None:
         is_asked_for = file is sys.stdout
@@ -162,7 +162,7 @@ def _arbiter(options: argparse.Namespace, directories: NodeDirectories) -> int:
     if options.enable:
         given = {name: getattr(options, name) for name in ("config", "state", "run", "node", "bind", "port")}
         words = [word for name, value in given.items() if value for word in (f"--{name}", str(value))]
-        program = shutil.which(sys.argv[0]) or sys.argv[0]  # a launcher may give the name alone
+        program = shutil.which(sys.argv[0]) or sys.argv[0]  # a launcher may pass only the program name
         return arbiter_command.enable(directories, [str(Path(program).absolute()), "arbiter", *words])
     return arbiter_command.run(directories, _node(options), options.port, options.bind)
 
@@ -196,15 +196,18 @@ def _complain(text: str) -> None:
 
 
 def _write(stream: TextIO | None, text: str) -> None:
-    """What can't be read any more (`heartbeat status | head -1`) changes neither what is done nor the exit code."""
-    if stream is None:  # it was closed from the beginning
+    """Write to a stream.
+
+    A write error, as in `heartbeat status | head -1`, affects neither the action nor the exit code.
+    """
+    if stream is None:  # the process was started with this stream closed
         return
     try:
         stream.write(text)
         stream.flush()
     except OSError as error:
         null = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(null, stream.fileno())  # for what comes, and for what the interpreter still has to write at its end
+        os.dup2(null, stream.fileno())  # discard later output, including the interpreter's final flush
         os.close(null)
         if stream is sys.stdout and not isinstance(error, BrokenPipeError):
             _complain(f"heartbeat: standard output can't be written: {error.strerror}")
@@ -243,7 +246,7 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
 
 
 def _start_corosync(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    """Where it is the engine."""
+    """Start Corosync if ha.cf selects it as the cluster stack. Return an exit code."""
     config = read_ha_cf(directories.config / "ha.cf", _node(options)).config
     try:
         if config is not None and config.engine == "corosync":
@@ -264,7 +267,7 @@ def _start_by_systemd(directories: NodeDirectories) -> int:
 
 
 def _check(options: argparse.Namespace, directories: NodeDirectories, *, quiet: bool = False) -> int:
-    """Print what is wrong or not used in the three files."""
+    """Validate the configuration files, print errors and warnings, and return an exit code."""
     checked = check_all(directories, _node(options))
     for line in checked.lines:
         _complain(line)
@@ -281,7 +284,7 @@ def _check(options: argparse.Namespace, directories: NodeDirectories, *, quiet: 
 
 
 def _is_hidden(path: Path) -> bool:
-    """Whether it is this user who can't read a file; the file itself may be right."""
+    """Return whether the current user lacks permission to read the file."""
     try:
         path.open("rb").close()
     except OSError as error:
@@ -326,7 +329,7 @@ def _start_in_background(command: list[str], environment: dict[str, str], direct
         running = _ask(directories)
         if running is not None and running.pid == daemon.pid:
             _say(f"heartbeat is started on {running.node} (pid {running.pid})")
-            daemon.returncode = 0  # it goes on without us: nobody is to wait for it
+            daemon.returncode = 0  # the daemon outlives this command, so Popen must not wait for it
             return OK
         time.sleep(0.02)
     daemon.kill()
@@ -353,7 +356,7 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts
             return INVALID_ARGUMENT
         unit = _unit_of(running)
         is_for_systemd = unit is not None and unit.control_pid == os.getpid()
-        # Only with the connection made: it must not be the next node that is told to stop.
+        # Restart the unit only after connecting. Otherwise the stop request could reach the new daemon.
         if restarts_unit and (reason := by_systemd.order("--no-block", "restart", by_systemd.UNIT)):
             _complain(f"heartbeat: {reason}\nheartbeat: nothing was stopped")
             return FAILED
@@ -366,7 +369,7 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts
         _complain(f"heartbeat: process {running.pid} does not end")
         return FAILED
     if unit is not None and not is_for_systemd:
-        # A start that came before systemd has noticed the end would be taken for done.
+        # systemd would ignore a start that is requested before it has noticed the exit.
         by_systemd.wait_while(lambda now: now.main_pid == unit.main_pid or now.is_stopping, seconds=START_S_MAX)
     _say(f"heartbeat is stopped on {running.node if running is not None else 'this node'}")
     if stopped.left_running:
@@ -375,15 +378,15 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts
 
 
 def _unit_of(running: Status | None) -> by_systemd.Unit | None:
-    """None: it is not systemd that runs this node."""
+    """Return the state of the daemon's systemd unit, or None if systemd did not start the daemon."""
     unit = by_systemd.look()
     return unit if running is not None and unit.main_pid == running.pid else None
 
 
 def _wait_for_end(connection: BlockingConnection, directories: NodeDirectories, granted_s: float) -> Stopped | None:
-    """The daemon closes the connection when it ends; what it waits for is told now and then. None: it did not end.
+    """Wait for the daemon to exit, printing its progress periodically. Return None on timeout.
 
-    `granted_s`: how long systemd waits for this command; 0: it does not count.
+    `granted_s` is systemd's timeout for this command, or 0 if none applies.
     """
     begun = time.monotonic()
     last, is_bound = Stopped(()), False
@@ -404,7 +407,10 @@ def _wait_for_end(connection: BlockingConnection, directories: NodeDirectories, 
 
 
 def _ends_with_machine(directories: NodeDirectories, granted_s: float) -> bool:
-    """Let systemd's time begin anew. Where the machine goes down, that is the last time, and the node is told so."""
+    """Extend systemd's stop timeout, and return whether the machine is shutting down.
+
+    During a shutdown this extension is the last one, so the daemon is sent the deadline.
+    """
     by_systemd.ask_for_time(granted_s)
     if not by_systemd.machine_goes_down():
         return False
@@ -430,7 +436,7 @@ def _wait_for_exit(pid: int) -> bool:
 
 
 def _restart(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    """Check first: a node that could not start again is not stopped."""
+    """Restart the node. Validate the configuration first, to avoid stopping a node that could not start again."""
     result = _check(options, directories, quiet=True)
     if result == OK and not options.force:
         result = _check_restart(directories)
@@ -438,7 +444,8 @@ def _restart(options: argparse.Namespace, directories: NodeDirectories) -> int:
         _complain("heartbeat: nothing was stopped")
         return result
     if by_systemd.runs(directories, otherwise=bool(options.node or options.bind)) and _unit_of(_ask(directories)):
-        # One job of systemd's: it goes on where this command ends, as with a login over an address that moves away.
+        # Use a single systemd job. It continues if this command dies, for example in an SSH session to a virtual IP
+        # that moves away.
         return _stop(options, directories, restarts_unit=True) or _wait_for_start(directories)
     return _stop(options, directories) or _start(options, directories)
 
@@ -475,7 +482,7 @@ def _try_restart(options: argparse.Namespace, directories: NodeDirectories) -> i
 
 
 def _reload(options: argparse.Namespace, directories: NodeDirectories) -> int:
-    """Have the running node take what ha.cf and authkeys say now."""
+    """Ask the running daemon to reload ha.cf and authkeys."""
     try:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=RELOAD_S_MAX) as connection:
             _tell(connection, TakeFiles(force=options.force))
@@ -514,12 +521,12 @@ def _status(options: argparse.Namespace, directories: NodeDirectories) -> int:
 
 
 def render_status(status: Status) -> list[str]:
-    """One screen for people."""
+    """Return the lines that `heartbeat status` prints."""
     lines = [f"heartbeat is {status.state} on {status.node} (pid {status.pid}, generation {status.generation})"]
     if status.view is None:
         lines.append("view: none; this node is not in the cluster (yet)")
     else:
-        # The DC, as in `crm cluster status`; who leads a change of the view is nobody's concern.
+        # Mark the DC, as `crm cluster status` does. The view's coordinator is irrelevant to users.
         names = [name + (" (coordinator)" if name == status.dc else "") for name in status.view.names]
         lines.append(f"view {status.view.number}: {', '.join(names)}")
         lines.append(f"quorum: {_describe_quorum(status.quorum)}")
@@ -556,7 +563,7 @@ def _describe_quorum(quorum: Quorum) -> str:
 
 
 def _ask(directories: NodeDirectories) -> Status | None:
-    """The daemon's own word, None when it does not answer."""
+    """Return the daemon's status, or None if it does not respond."""
     try:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=5.0) as connection:
             _tell(connection, StatusQuery())
@@ -566,7 +573,10 @@ def _ask(directories: NodeDirectories) -> Status | None:
 
 
 def _tell(connection: BlockingConnection, message: StatusQuery | StopNode | TakeFiles) -> None:
-    """Who is sent away at once may be so before he has said anything: the reason can be read all the same."""
+    """Send a request, ignoring a closed connection.
+
+    The daemon may reject a client before it has sent anything. The reason can still be read afterwards.
+    """
     with contextlib.suppress(DaemonUnreachable):
         connection.send(msgspec.msgpack.encode(message))
 
@@ -581,7 +591,7 @@ def _may_not_ask(directories: NodeDirectories) -> bool:
     path = directories.heartbeat_socket
     try:
         return path.exists() and not os.access(path, os.R_OK | os.W_OK)
-    except PermissionError:  # its directory
+    except PermissionError:  # the run directory is inaccessible
         return True
 
 

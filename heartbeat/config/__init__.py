@@ -1,1 +1,1 @@
-"""ha.cf and authkeys: what they say, how they are edited, and what of a change a running node can take."""
+"""Parsing, editing and comparison of ha.cf, authkeys and corosync.conf."""

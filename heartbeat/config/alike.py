@@ -1,7 +1,7 @@
-"""What ha.cf has to say alike on all nodes, and who differs in it.
+"""The ha.cf settings that must be identical on all nodes, and the detection of mismatches.
 
-A node with a longer deadtime than the others runs its services on while they start them. So it is with all that
-decides who goes on when the nodes lose each other.
+These settings decide which nodes continue after a network partition. For example, a node with a longer deadtime keeps
+running its resources while the other nodes start them.
 """
 
 from collections.abc import Iterator, Mapping
@@ -12,11 +12,11 @@ from heartbeat.config.links import Mcast
 from heartbeat.file_changes import Setting
 
 OF_STARTS = ("auto_failback", "wait_for_all")
-"""They count when a cluster or a node begins. No running node works with them, so none is to be restarted for them."""
+"""Directives that are used only at startup. A change to them never calls for restarting a running node."""
 
 
 def settings_of(running: HaConfig, file: HaConfig) -> tuple[Setting, ...]:
-    """What a node works with, and what it would after a restart."""
+    """Return each cluster-wide setting with its active value and its value in the file."""
     in_force, in_file = alike_values(running), alike_values(file)
     return tuple(
         Setting(name, value if name in OF_STARTS else in_force[name], value) for name, value in in_file.items()
@@ -24,7 +24,7 @@ def settings_of(running: HaConfig, file: HaConfig) -> tuple[Setting, ...]:
 
 
 def alike_values(config: HaConfig) -> dict[str, str]:
-    """By directive, in words that are equal where the meaning is."""
+    """Return the cluster-wide settings by directive, normalised so that equivalent values compare equal."""
     if config.engine == "corosync":
         return {
             "initdead": _duration(config.initdead),
@@ -55,7 +55,7 @@ def _duration(ms: int) -> str:
 
 
 def differences(values: Mapping[str, Mapping[str, str]]) -> Iterator[tuple[str, str]]:
-    """Of the nodes' values, each directive that is not alike, with a sentence. A node that lacks one is left out."""
+    """Yield each directive that differs between nodes, with a message. Nodes that do not report it are skipped."""
     for name in dict.fromkeys(name for own in values.values() for name in own):
         having: dict[str, list[str]] = {}
         for node in sorted(values):

@@ -1,7 +1,7 @@
-"""authkeys, the file with the cluster's shared secret.
+"""The parser for authkeys, the file that contains the cluster's shared secrets.
 
-`auth N` names the key that this node seals with; `N METHOD KEY` lines are the keys that it opens with, so that a key
-can be changed on one node after the other. Source: authkeys(5) of Heartbeat 3.0; sha256 and aes256-gcm are ours.
+`auth N` selects the key for outgoing messages. Every `N METHOD KEY` line is accepted for incoming messages, so keys can
+be rotated one node at a time. The format follows authkeys(5) of Heartbeat 3.0, with sha256 and aes256-gcm added.
 """
 
 import os
@@ -19,7 +19,7 @@ METHODS: tuple[Method, ...] = ("crc", "md5", "sha1", "sha256", "aes256-gcm")
 FILE_BYTES_MAX = 64 * 1024
 KEY_ID_MAX = 15
 SECRET_BYTES_ADVISED = 16
-"""aes256-gcm derives its keys from the secret: a guessable one is the weakest part."""
+"""The recommended minimum length. aes256-gcm derives its keys from the secret, so the secret must not be guessable."""
 
 _WEAK: dict[Method, str] = {
     "crc": "crc PROTECTS AGAINST NOTHING but damaged packets: anybody on the network can command this cluster; "
@@ -30,7 +30,7 @@ _WEAK: dict[Method, str] = {
 
 @dataclass(frozen=True, slots=True)
 class Key:
-    """One numbered line of the file."""
+    """One numbered key in authkeys."""
 
     number: int
     method: Method
@@ -39,7 +39,7 @@ class Key:
 
 @dataclass(frozen=True, slots=True)
 class AuthKeys:
-    """A valid file: the key to seal with, and all keys by their numbers."""
+    """The content of a valid authkeys file: the active key, and all keys by number."""
 
     active: Key
     keys: dict[int, Key]
@@ -47,14 +47,14 @@ class AuthKeys:
 
 @dataclass(frozen=True, slots=True)
 class AuthKeysResult:
-    """What reading gave: keys when there is no error among the problems."""
+    """The result of parsing authkeys: the problems found, and the keys if there were no errors."""
 
     keys: AuthKeys | None
     problems: tuple[Problem, ...]
 
 
 def read_authkeys(path: Path) -> AuthKeysResult:
-    """Read and check the file: its owner and mode on the open file, then its content."""
+    """Open authkeys, check its owner and mode, and parse it."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
     except OSError as error:
@@ -72,7 +72,7 @@ def read_authkeys(path: Path) -> AuthKeysResult:
 
 
 def check_permissions(status: os.stat_result, path: Path, uid: int) -> tuple[Problem, ...]:
-    """A secret that others could read or replace is refused: mode 600, owned by the user that runs."""
+    """Return errors unless the file is a regular file with mode 600 that `uid` owns."""
     if not stat.S_ISREG(status.st_mode):
         return (Problem("error", path, 0, "is not a regular file", expected="a regular file, mode 600"),)
     problems: list[Problem] = []
@@ -105,7 +105,7 @@ class _Parser:
     problems: list[Problem] = field(default_factory=list)
     found: dict[int, Key] = field(default_factory=dict)
     lines: dict[int, int] = field(default_factory=dict)
-    """Key number -> its line."""
+    """The line number of each key, by key number."""
     auth: int = 0
     auth_line: int = 0
 
@@ -127,7 +127,7 @@ class _Parser:
         elif first.isascii() and first.isdigit():
             self._key(number, first, words[1:])
         else:
-            # The word is not shown: it may be a secret whose number was forgotten.
+            # Do not quote the word. It may be a secret whose key number is missing.
             self.report("error", number, "the line is not understood", expected="`auth N` or `N METHOD KEY`")
 
     def _auth(self, number: int, words: list[str]) -> None:
@@ -154,7 +154,7 @@ class _Parser:
         self.lines[key_id] = number
         method = words[0].decode("utf-8", errors="replace").lower() if words else ""
         if method not in METHODS:
-            # a word alone may be the key, whose method was forgotten: it is not shown
+            # Do not quote a single word. It may be a secret whose method is missing.
             shown = method if len(words) > 1 else ""
             self.report("error", number, f"key {key_id}: unknown method", shown, "one of " + ", ".join(METHODS))
             return
@@ -181,7 +181,7 @@ class _Parser:
         self.found[key_id] = Key(key_id, method, words[0])
 
     def check(self) -> None:
-        """The rules that concern more than one line."""
+        """Check that an `auth` line exists and refers to a defined key."""
         if not self.auth_line:
             self.report("error", 0, "no auth line", expected="`auth N`, naming the key to use")
         elif self.auth and self.auth not in self.lines:

@@ -1,4 +1,4 @@
-"""Keys in authkeys, with everything else in the file as somebody wrote it."""
+"""Add, activate and remove keys in authkeys, preserving the rest of the file."""
 
 import re
 
@@ -7,11 +7,11 @@ from heartbeat.config.ha_cf_editing import CannotChange
 from ipc.digits import is_number
 
 METHOD = "aes256-gcm"
-"""Of the keys that are added."""
+"""The method of newly added keys."""
 
 
 def with_key(data: bytes, keys: AuthKeys, number: int, secret: bytes) -> bytes:
-    """The file with another key. Raises CannotChange."""
+    """Return the file content with a key added. Raises CannotChange."""
     known = keys.keys.get(number)
     if known is not None:
         if known.method == METHOD and known.secret == secret:
@@ -27,7 +27,7 @@ def with_key(data: bytes, keys: AuthKeys, number: int, secret: bytes) -> bytes:
 
 
 def sealing_with(data: bytes, keys: AuthKeys, number: int) -> bytes:
-    """The file with this key as the one to seal with. Raises CannotChange."""
+    """Return the file content with key `number` as the active key. Raises CannotChange."""
     if number not in keys.keys:
         raise CannotChange(f"there is no key {number} here")
     if number == keys.active.number:
@@ -39,14 +39,14 @@ def sealing_with(data: bytes, keys: AuthKeys, number: int) -> bytes:
 
 
 def without_others(data: bytes, keys: AuthKeys, but: int) -> bytes:
-    """The file with this key alone, which must be the one to seal with. Raises CannotChange."""
+    """Return the file content with all keys removed except `but`, which must be active. Raises CannotChange."""
     if but != keys.active.number:
         raise CannotChange(f"key {keys.active.number} is sealed with here, not {but}")
     return b"".join(line for line in data.splitlines(keepends=True) if _number(line) in (None, but))
 
 
 def _number(line: bytes) -> int | None:
-    """Of the key that stands in a line."""
+    """Return the number of the key that a line defines, or None."""
     word = _first_word(line)
     return int(word) if is_number(word) else None
 

@@ -1,4 +1,4 @@
-"""What ha.cf says that becomes a part of the CIB, where the classic files are imported."""
+"""The ha.cf settings that are copied into the CIB when a classic Heartbeat configuration is imported."""
 
 from typing import Literal
 
@@ -6,15 +6,15 @@ import msgspec
 
 
 class StonithLine(msgspec.Struct, frozen=True):
-    """A `stonith TYPE CONFIGFILE` or `stonith_host HOST TYPE PARAM...` line of ha.cf; its words may be secrets."""
+    """A `stonith` or `stonith_host` line of ha.cf. It may contain passwords."""
 
     line: int
     words: tuple[str, ...]
-    """The directive first."""
+    """The directive followed by its arguments."""
 
 
 class ForImport(msgspec.Struct, frozen=True):
-    """What the import takes from a valid ha.cf."""
+    """The nodes, failback policy and fence devices that are imported from ha.cf into the CIB."""
 
     nodes: tuple[str, ...]
     auto_failback: Literal["on", "off", "legacy"]

@@ -1,4 +1,4 @@
-"""What becomes of changed files while the node runs: what is taken at once, and what waits for the next start."""
+"""Determine which changes to ha.cf and authkeys a reload applies, and which require a restart."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -10,9 +10,9 @@ from heartbeat.file_changes import FilesTaken
 
 _AT_ONCE = frozenset({"nodes", "links", "ping", "remote_commands"})
 _FIRST_IMPORT = frozenset({"auto_failback", "stonith"})
-"""They went into the cluster's configuration when it was made, and count there."""
+"""Directives that are used only for the initial import into the CIB."""
 _STARTS = frozenset({"wait_for_all"})
-"""It is about a start, and nobody has to start a node for it."""
+"""Directives that affect only startup, so that a change is no reason to restart."""
 _TIMES = frozenset({"keepalive", "warntime", "deadtime", "initdead", "crmd_restart_bound", "stop_grace"})
 _SET_TOGETHER = ("keepalive", "warntime", "deadtime", "initdead")
 _DASHED = {"crmd_restart_bound": "crmd-restart-bound", "stop_grace": "stop-grace", "no_facility": "logfacility none"}
@@ -20,7 +20,7 @@ _DASHED = {"crmd_restart_bound": "crmd-restart-bound", "stop_grace": "stop-grace
 
 @dataclass(frozen=True, slots=True)
 class ConfigComparison:
-    """The configuration to go on with, and how it differs."""
+    """The configuration to use after a reload, the changes applied, and the changes that require a restart."""
 
     config: HaConfig
     changes: tuple[str, ...]
@@ -28,7 +28,10 @@ class ConfigComparison:
 
 
 def compare_config(running: HaConfig, file: HaConfig, *, times: bool = False) -> ConfigComparison:
-    """What a running node takes of its changed ha.cf; its `times` only where all nodes take them together."""
+    """Compare the running configuration with a changed ha.cf.
+
+    New timeouts are applied only if `times` is set, which means that all nodes are changing them together.
+    """
     changed = [name for name in _SET_TOGETHER if times and getattr(running, name) != getattr(file, name)]
     running = replace(running, **{name: getattr(file, name) for name in changed})
     changes = [
@@ -38,7 +41,7 @@ def compare_config(running: HaConfig, file: HaConfig, *, times: bool = False) ->
         *_differences("ping", running.ping, file.ping),
     ]
     if not changes and running.links != file.links:
-        changes.append("links: changed")  # in what their names do not say: ports, ttl
+        changes.append("links: changed")  # a port or TTL, which link names do not include
     if running.remote_commands != file.remote_commands:
         changes.append(f"remote-commands: {_value(file, 'remote_commands')}")
     later = [
@@ -51,7 +54,7 @@ def compare_config(running: HaConfig, file: HaConfig, *, times: bool = False) ->
 
 
 def compare_keys(running: AuthKeys, file: AuthKeys) -> tuple[str, ...]:
-    """How the keys differ, without their secrets."""
+    """Describe the differences between two sets of keys without revealing secrets."""
     changes = []
     for number in sorted(running.keys.keys() | file.keys.keys()):
         old, new = running.keys.get(number), file.keys.get(number)
@@ -78,7 +81,7 @@ def _value(config: HaConfig, name: str) -> str:
 
 
 def worded(answer: FilesTaken) -> tuple[str, ...]:
-    """What came of it, for people."""
+    """Return the lines that describe the result of a reload to the user."""
     if not answer.ok:
         return (*answer.problems, "nothing was changed: the node goes on as it was")
     later = tuple(f"counts from the next start of this node: {text}" for text in answer.later)

@@ -1,7 +1,7 @@
-"""corosync.conf as sections and values, and changes that leave all other lines as they are. Pure.
+"""A pure parser and editor for corosync.conf. Edits preserve all other lines.
 
-A path is what leads to a value, with dots: `quorum.device.model`. Source: corosync.conf(5), and what `corosync -t`
-takes.
+A value is addressed by a dotted path, such as `quorum.device.model`. The grammar follows corosync.conf(5) and the
+behaviour of `corosync -t`.
 """
 
 import hashlib
@@ -11,30 +11,30 @@ from dataclasses import dataclass, field
 
 BYTES_MAX = 1 << 20
 LINE_BYTES_MAX = 510
-"""Corosync reads no longer one."""
+"""The longest line that Corosync can read."""
 DEPTH_MAX = 16
 REPEATED = frozenset({"node", "interface", "member", "logger_subsys", "logging_daemon"})
-"""Sections of which each stands for another thing. Others of one name are parts of the same."""
+"""Sections in which each occurrence is a separate object. Other sections with the same name are merged."""
 _NAME = re.compile(r"[\w-]+", re.ASCII)
 _BLANKS = " \t\r\n\xa0"
 _MARK_OF_EDITORS = "\ufeff"
 
 
 class BadConf(ValueError):
-    """What can't be read, or can't be written. `line` counts from 1; 0: no line is to blame."""
+    """A syntax error in corosync.conf, or an invalid edit. `line` starts at 1, and is 0 if no line applies."""
 
     def __init__(self, text: str, line: int = 0) -> None:
         super().__init__(text)
         self.text, self.line = text, line
 
     def at(self, source: object) -> str:
-        """With the file's name before it."""
+        """Return the message prefixed with the file name and line number."""
         return f"{source}{f':{self.line}' if self.line else ''}: {self.text}"
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """`key: value`."""
+    """A `key: value` line of corosync.conf."""
 
     key: str
     value: str
@@ -43,7 +43,7 @@ class Entry:
 
 @dataclass(slots=True)
 class Section:
-    """What stands between two braces, on the lines `line` and `end`; the whole file is one without a name."""
+    """A brace-delimited section from `line` to `end`. The whole file is represented by a section without a name."""
 
     name: str
     line: int
@@ -52,45 +52,45 @@ class Section:
     sections: list["Section"] = field(default_factory=list)
 
     def below(self, path: str) -> list["Section"]:
-        """All sections that a path leads to, in the order of the file."""
+        """Return all sections at a dotted path, in file order."""
         found = [self]
         for name in filter(None, path.split(".")):
             found = [each for section in found for each in section.sections if each.name == name]
         return found
 
     def all(self, path: str) -> list[str]:
-        """All values of a path."""
+        """Return all values at a dotted path."""
         place, _, key = path.rpartition(".")
         return [entry.value for section in self.below(place) for entry in section.entries if entry.key == key]
 
     def get(self, path: str, default: str = "") -> str:
-        """The one that counts, which is the last."""
+        """Return the effective value at a dotted path, which is the last one in the file."""
         return next(reversed(self.all(path)), default)
 
     def paths(self) -> Iterator[tuple[str, str]]:
-        """Each value behind its path."""
+        """Yield the dotted path and value of every entry."""
         yield from ((entry.key, entry.value) for entry in self.entries)
         for section in self.sections:
             yield from ((f"{section.name}.{path}", value) for path, value in section.paths())
 
 
 def decoded(data: bytes) -> str:
-    """The text of a file; `encoded` makes the same bytes of it, whatever they were."""
+    """Decode file content losslessly, so that `encoded` restores bytes that are not valid UTF-8."""
     return data.decode(errors="surrogateescape")
 
 
 def encoded(text: str) -> bytes:
-    """See `decoded`."""
+    """Convert text from `decoded` back to the original bytes."""
     return text.encode(errors="surrogateescape")
 
 
 def readable(text: str) -> str:
-    """For people: with a mark for each byte that is no character."""
+    """Return the text for display, with a replacement character for each invalid byte."""
     return encoded(text).decode(errors="replace")
 
 
 def parse(text: str) -> Section:
-    """Raises BadConf."""
+    """Parse corosync.conf and return the root section. Raises BadConf."""
     if len(text) > BYTES_MAX:
         raise BadConf(f"it is longer than {BYTES_MAX >> 20} MiB")
     if "\0" in text:
@@ -131,7 +131,7 @@ def _opened(words: str, number: int, within: list[Section]) -> Section:
 
 
 def mark_of(root: Section) -> bytes:
-    """The same for files that say the same, whatever their comments, their layout and the order of their values."""
+    """Return a digest of the configuration that ignores comments, layout and the order of values."""
 
     def said(section: Section) -> object:
         values = {entry.key: entry.value for entry in section.entries}
@@ -141,11 +141,14 @@ def mark_of(root: Section) -> bytes:
     return hashlib.sha256(ascii(said(root)).encode()).digest()
 
 
-# Changes. Each takes a text and returns another one; a `Section` that is given was read from that very text.
+# Editing. Each function returns a new text. A `Section` argument must have been parsed from the same text.
 
 
 def with_value(text: str, path: str, value: str, index: int | None = None) -> str:
-    """Set a value; sections that lead to it are made. `index`: which of several nodes or the like. Raises BadConf."""
+    """Return the text with a value set, creating missing sections.
+
+    `index` selects one of several repeated sections, such as nodes. Raises BadConf.
+    """
     if not all(map(_NAME.fullmatch, path.split("."))) or "." not in path:
         raise BadConf(f"'{path}' is no path: expected sections and a name with dots between them, as totem.token")
     place, _, key = path.rpartition(".")
@@ -169,7 +172,7 @@ def _with_place(text: str, place: str) -> str:
 
 
 def with_entry(text: str, section: Section, key: str, value: str) -> str:
-    """Set a value of a section: where it stands, else behind the last one. Raises BadConf."""
+    """Return the text with an entry of `section` replaced, or appended if it is new. Raises BadConf."""
     lines, said = _lines(text), _said(key, value)
     present = [entry for entry in section.entries if entry.key == key]
     for entry in present:
@@ -182,7 +185,10 @@ def with_entry(text: str, section: Section, key: str, value: str) -> str:
 
 
 def with_section(text: str, outer: Section, name: str, values: Mapping[str, str]) -> str:
-    """Add a section: behind the last one of its name, else at the end of `outer`. Raises BadConf."""
+    """Return the text with a section added after the last one of that name, or at the end of `outer`.
+
+    Raises BadConf.
+    """
     lines = _lines(text)
     indent = _inner_indent(lines, outer)
     inner = indent + _step(lines)
@@ -194,14 +200,14 @@ def with_section(text: str, outer: Section, name: str, values: Mapping[str, str]
 
 
 def without_value(text: str, path: str) -> str:
-    """Drop all values of a path. Raises BadConf."""
+    """Return the text with all values at a dotted path removed. Raises BadConf."""
     place, _, key = path.rpartition(".")
     gone = {entry.line for each in parse(text).below(place) for entry in each.entries if entry.key == key}
     return "".join(line for number, line in enumerate(_lines(text), 1) if number not in gone)
 
 
 def without_section(text: str, section: Section) -> str:
-    """Drop a section with all that is in it."""
+    """Return the text with a section and its content removed."""
     lines = _lines(text)
     return "".join((*lines[: section.line - 1], *lines[section.end :]))
 
@@ -216,7 +222,7 @@ def _said(key: str, value: str) -> str:
 
 
 def _lines(text: str) -> list[str]:
-    """With their ends. Only a newline ends one."""
+    """Split the text at newline characters only, keeping the line endings."""
     return re.findall(r"[^\n]*\n|[^\n]+", text)
 
 
@@ -239,5 +245,5 @@ def _inner_indent(lines: list[str], section: Section) -> str:
 
 
 def _step(lines: list[str]) -> str:
-    """By how much this file indents."""
+    """Return one level of indentation as used in the file."""
     return next((_indent(line) for line in lines if line.strip() and _indent(line)), "    ")

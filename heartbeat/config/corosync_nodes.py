@@ -11,14 +11,14 @@ LINKS_MAX = 8
 
 
 class ListedNode(Struct, frozen=True):
-    """An entry of the list."""
+    """A node in the nodelist section of corosync.conf."""
 
     name: str
-    """Its first address where it has none."""
+    """The node's name, or its first address if no name is set."""
     id: int
-    """0 where it has none."""
+    """The node ID, or 0 if it is not set."""
     addresses: Mapping[int, str]
-    """By the number of the link; names are possible."""
+    """The node's addresses or host names, by link number."""
     votes: int = 1
 
 

@@ -1,4 +1,4 @@
-"""Which engine a node last ran on, kept in its state directory: one line of ha.cf must not split a cluster."""
+"""Record which cluster stack a node last used, so that editing `engine` on one node cannot split the cluster."""
 
 from pathlib import Path
 from typing import get_args
@@ -9,14 +9,20 @@ from ipc.whole_files import replace_file
 FILE_NAME = "engine"
 ENGINES: tuple[Engine, ...] = get_args(Engine)
 CHANGING = "engine-changes"
-"""In the run directory while the cluster changes its engine: marks keep both parts still, and a node that gave way to
-the other engine would stop the services that it has left running."""
+"""A marker file in the run directory that exists while the cluster switches to the other stack.
+
+It stops a node from shutting down when it detects the other stack, which would stop the resources that were left
+running. Marks in the CIB keep both partitions from acting in the meantime.
+"""
 _STATE_FILE = "heartbeat.state"
 _BYTES_MAX = 64
 
 
 def kept_engine(state: Path) -> Engine:
-    """Versions that knew one engine left no file. Raises OSError, and ValueError for a file that names none."""
+    """Return the recorded cluster stack, or "heartbeat" if there is no record, as with earlier versions.
+
+    Raises OSError, or ValueError if the file's content is invalid.
+    """
     path = state / FILE_NAME
     try:
         with path.open("rb") as file:
@@ -30,11 +36,11 @@ def kept_engine(state: Path) -> Engine:
 
 
 def keep_engine(state: Path, engine: Engine) -> None:
-    """From now on the node starts with this one alone. Raises OSError."""
+    """Record the cluster stack that this node must use from now on. Raises OSError."""
     replace_file(state / FILE_NAME, f"{engine}\n".encode(), 0o644)
 
 
 def last_engine(state: Path) -> Engine | None:
-    """None: no node ever ran here, and either may. Raises as `kept_engine`."""
+    """Return the cluster stack that this node last used, or None if it has never run. Raises OSError or ValueError."""
     has_run = (state / FILE_NAME).exists() or (state / _STATE_FILE).exists()
     return kept_engine(state) if has_run else None

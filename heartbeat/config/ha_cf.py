@@ -1,7 +1,7 @@
-"""ha.cf, the classic configuration file of the messaging layer, read into a frozen value.
+"""The parser for ha.cf, the configuration file of the messaging layer.
 
-All problems of a file are collected and told together; with an error among them there is no configuration. What each
-directive means here is in docs/user/classic-files.md. Source of the grammar: ha.cf(5) of Heartbeat 3.0.
+The parser collects all problems in the file and returns a configuration only if none is an error. The grammar follows
+ha.cf(5) of Heartbeat 3.0. `heartbeat.config.reference` documents the directives.
 """
 
 import difflib
@@ -28,10 +28,10 @@ DEADTIME_DEFAULT = Milliseconds(30_000)
 CRMD_RESTART_BOUND_DEFAULT = Milliseconds(5000)
 STOP_GRACE_DEFAULT = Milliseconds(0)
 STOP_GRACE_WITH_ARBITER = Milliseconds(5000)
-"""The node that does not get the vote stops its services, and the other one can wait for that."""
+"""The default stop-grace with an arbiter. It gives the node that loses the vote time to stop its resources."""
 
 _ANNOTATION = re.compile(r"-{5,}.*$")
-"""A row of dashes behind a value, with a remark: seen where people copied the file from a printed page."""
+"""Matches a row of dashes and a comment after a value, as found in files copied from printed tutorials."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,58 +56,61 @@ class HaConfig:
     realtime: bool = True
     rtprio: int | None = None
     streamport: int | None = None
-    """TCP port of the streams; None: the UDP port of the link that they accompany."""
+    """The TCP port for message streams. None selects the port number of each UDP link."""
     crmd_restart_bound: Milliseconds = CRMD_RESTART_BOUND_DEFAULT
     stop_grace: Milliseconds = STOP_GRACE_DEFAULT
     arbiter: ArbiterPlace | None = None
     wait_for_all: bool = False
     no_facility: bool = False
-    """`logfacility none`: not even as a unit of systemd."""
+    """Whether `logfacility none` disables the system log, even under systemd."""
     remote_commands: bool = True
-    """Root on another node may run commands here."""
+    """Whether root on another node may run commands on this node."""
     engine: Engine = "heartbeat"
-    """With `corosync`, `nodes` and `links` are empty, and keepalive, warntime and deadtime say nothing."""
+    """The cluster stack. With Corosync, `nodes` and `links` are empty, and the heartbeat timeouts are unused."""
     udpport: int = UDP_PORT_DEFAULT
-    """With `corosync`: the streams' port unless `streamport` is given. Otherwise each link has its own."""
+    """The default stream port with Corosync. With the native stack, each link stores its own port."""
 
     def timing(self) -> Timing:
-        """What of it membership keeps."""
+        """Return the timeouts that the membership protocol uses."""
         return Timing(self.keepalive, self.warntime, self.deadtime, self.initdead)
 
     def ties(self) -> Tiebreakers:
-        """What of it decides whether a node may go on alone."""
+        """Return the settings that decide whether a node may continue without its peer."""
         return Tiebreakers("" if self.arbiter is None else self.arbiter.name, bool(self.ping), self.wait_for_all)
 
     def settings(self) -> ClusterSettings:
-        """What of it the controller needs."""
+        """Return the settings that the controller needs."""
         arbiter = "" if self.arbiter is None else self.arbiter.name
         return ClusterSettings(
             self.deadtime, self.crmd_restart_bound, self.stop_grace, arbiter, self.debug, self.engine
         )
 
     def for_import(self) -> ForImport:
-        """What of it goes into the CIB with haresources."""
+        """Return the settings that are imported into the CIB together with haresources."""
         return ForImport(self.nodes, self.auto_failback, self.stonith)
 
 
 @dataclass(frozen=True, slots=True)
 class HaConfigResult:
-    """What reading gave: a configuration when there is no error among the problems."""
+    """The result of parsing ha.cf: the problems found, and the configuration if there were no errors."""
 
     config: HaConfig | None
     problems: tuple[Problem, ...]
     link_lines: Mapping[Link, int] = field(default_factory=dict)
-    """Where each link stands."""
+    """The line number of each link."""
     lines: Mapping[str, int] = field(default_factory=dict)
-    """Where each directive stands last."""
+    """The number of the last line on which each directive appears."""
     named: ForImport = NOTHING_NAMED
-    """What the other files are checked against, also where this one has errors; no nodes where their line has one."""
+    """The settings against which other files are checked, even if ha.cf has errors.
+
+    The node list is empty if a `node` line is invalid.
+    """
     dispensable: frozenset[Link] = frozenset()
-    """Links that earlier versions ignored: a node that has others starts where these can't be."""
+    """Links that earlier versions ignored. If they are unusable, the node still starts with its other links."""
 
 
 def read_ha_cf(path: Path, local_node: str) -> HaConfigResult:
-    """Read and check the file; a file that can't be read is a problem like others."""
+    """Read and validate ha.cf. A read error is returned as a problem, not raised."""
     try:
         with path.open("rb") as file:
             data = file.read(FILE_BYTES_MAX + 1)
@@ -184,7 +187,7 @@ class _Parser:
             self.report("error", number, f"{words[0]}: wrong value", error.value, error.expected, column)
 
     def _words(self, number: int, line: str) -> list[str]:
-        """The words before a comment; a row of dashes with a remark behind a value is left out, and told."""
+        """Split a line into words, dropping any comment. Warn about a comment that begins with a row of dashes."""
         if "\0" in line:
             self.report("error", number, "the line contains a NUL byte", expected="text")
             return []
@@ -220,9 +223,9 @@ class _Parser:
             self.report("warning", number, "unknown directive, the line is ignored", words[0], expected)
 
     def check(self, local_node: str) -> None:
-        """The rules that concern more than one line."""
+        """Check the rules that involve more than one line."""
         if "engine" in self.draft.failed:
-            return  # what else is needed depends on it
+            return  # the remaining rules depend on the cluster stack
         if self.draft.engine == "corosync":
             self._check_for_corosync()
             return
@@ -234,7 +237,7 @@ class _Parser:
             self.report("warning", 0, "auto_failback is not given; legacy is assumed, which acts as on")
 
     def _check_for_corosync(self) -> None:
-        """Nodes, links, times and quorum are Corosync's: what this file says of them is named, and dropped."""
+        """Report and discard the node, link, timeout and quorum directives that corosync.conf replaces."""
         draft = self.draft
         for name, line in draft.seen.items():
             if name in OF_THE_RING:
@@ -246,7 +249,7 @@ class _Parser:
         draft.durations = {name: value for name, value in draft.durations.items() if name not in OF_THE_RING}
 
     def _take_case(self, local_node: str) -> None:
-        """Take the names of nodes in small letters, as the classic program does, where this machine's own is so."""
+        """Convert node names to lower case, as classic Heartbeat does, if that makes the local node's name match."""
         draft = self.draft
         names = [name for name, _ in draft.nodes]
         if local_node in names or local_node not in [name.lower() for name in names]:
@@ -300,7 +303,7 @@ class _Parser:
             )
 
     def _check_cases(self, first: Mapping[str, int]) -> None:
-        """No two nodes differ by upper and lower case alone: the names are host names."""
+        """Reject node names that differ only in case, because host names are case-insensitive."""
         folded: dict[str, str] = {}
         for name, line in first.items():
             other = folded.setdefault(name.lower(), name)
@@ -355,12 +358,12 @@ class _Parser:
         durations = self.draft.durations
         keepalive = durations.get("keepalive", KEEPALIVE_DEFAULT)
         deadtime = durations.get("deadtime", DEADTIME_DEFAULT)
-        # Half of deadtime, as the classic program; between the two where keepalive is longer than that.
+        # Half of deadtime, as in classic Heartbeat. If keepalive is longer than that, use the midpoint.
         half = Milliseconds(deadtime // 2)
         usual = half if half > keepalive else Milliseconds((keepalive + deadtime) // 2)
         warntime = durations.get("warntime", usual)
         if not keepalive < warntime < deadtime:
-            warntime = usual  # it only says when late packets are worth a line in the log
+            warntime = usual  # not an error, because warntime does not decide when a node is lost
         initdead = durations.get("initdead", Milliseconds(2 * deadtime))
         return keepalive, warntime, deadtime, initdead
 

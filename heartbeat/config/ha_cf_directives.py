@@ -1,4 +1,4 @@
-"""The directives of ha.cf: those that are understood with their values, and those that are only known."""
+"""The tables of supported and ignored ha.cf directives, and the functions that parse their values."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
@@ -16,19 +16,19 @@ from ipc.units import Milliseconds
 
 @dataclass(slots=True)
 class HaCfSoFar:
-    """What was read of the file so far."""
+    """The values collected while parsing ha.cf."""
 
     seen: dict[str, int] = field(default_factory=dict)
-    """Directive -> its last line."""
+    """The number of the last line on which each directive appeared."""
     failed: set[str] = field(default_factory=set)
-    """Directives with a wrong value, which further checks leave alone."""
+    """Directives with an invalid value. Later checks skip them."""
     durations: dict[str, Milliseconds] = field(default_factory=dict)
     numbers: dict[str, int] = field(default_factory=dict)
     words: dict[str, str | None] = field(default_factory=dict)
     nodes: list[tuple[str, int]] = field(default_factory=list)
     links: list[tuple[Link, int]] = field(default_factory=list)
     dispensable: set[Link] = field(default_factory=set)
-    """Those of `ucast6`, `mcast6` and `udp`."""
+    """The links from `ucast6`, `mcast6` and `udp` lines, which earlier versions ignored."""
     ping: list[str] = field(default_factory=list)
     stonith: list[StonithLine] = field(default_factory=list)
     auto_failback: Literal["on", "off", "legacy"] = "legacy"
@@ -37,27 +37,27 @@ class HaCfSoFar:
     arbiter: ArbiterPlace | None = None
     wait_for_all: bool = False
     waits_as_two: bool = False
-    """`wait_for_all` holds only while there are no more than two nodes."""
+    """Whether `wait_for_all` applies only to clusters of at most two nodes."""
     engine: Engine = "heartbeat"
 
 
 Take = Callable[[HaCfSoFar, int, list[str]], list[str]]
-"""Puts the words of a line into the draft; returns warnings. Raises BadValue."""
+"""A function that stores the values of one line in the draft and returns warnings. It may raise BadValue."""
 
 
 @dataclass(frozen=True, slots=True)
 class Directive:
-    """How a directive's line looks."""
+    """The syntax of an ha.cf directive and the function that parses it."""
 
     form: str
-    """As it is shown to people."""
+    """The syntax as shown in help and error messages."""
     take: Take
     words_min: int = 1
     words_max: int = 1
     once: bool = True
-    """Given again, the last one counts, and the file is warned about."""
+    """Whether repeating the directive causes a warning. The last value is then used."""
     has_commas: bool = False
-    """Whether commas may stand between the values, as the classic program takes them."""
+    """Whether commas may separate the values, as in classic Heartbeat."""
 
 
 def _duration(at_least: int) -> Take:
@@ -102,7 +102,7 @@ def _bcast(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
 
 
 def _udp(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
-    """Earlier versions ignored the line: what is wrong in it keeps no node from starting."""
+    """Parse a `udp` line. Invalid values cause only a warning, because earlier versions ignored the directive."""
     try:
         links = [Bcast(values.device(word), _port(draft)) for word in words[1:]]
     except BadValue as error:
@@ -141,7 +141,7 @@ def _ucast(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
 
 
 def _of_ipv6(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
-    """`ucast6` and `mcast6`. What is wrong in them is a warning: files have them from when they had no effect."""
+    """Parse a `ucast6` or `mcast6` line. Invalid values cause only a warning, because earlier versions ignored them."""
     name = words[0].lower()
     try:
         link = _ucast6_of(draft, words) if name == "ucast6" else _mcast6_of(words)
@@ -189,7 +189,7 @@ def _ping(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
 
 
 def _ping_group(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
-    """What is wrong in it is a warning: files have it that were written when it had no effect."""
+    """Parse a `ping_group` line. Invalid values cause only a warning, because earlier versions ignored it."""
     warnings: list[str] = []
     for word in words[2:]:
         try:
@@ -283,7 +283,7 @@ DIRECTIVES: dict[str, Directive] = {
     "remote_commands": Directive("remote-commands on|off", _remote_commands),
     "engine": Directive("engine heartbeat|corosync", _engine),
 }
-"""What is understood. `arbiter`, `wait_for_all` and the last five are ours."""
+"""The supported directives. `arbiter`, `wait_for_all` and the last five do not exist in classic Heartbeat."""
 
 OF_THE_RING: dict[str, str] = {
     "node": "the nodes are those of nodelist in corosync.conf",
@@ -292,7 +292,7 @@ OF_THE_RING: dict[str, str] = {
     ),
     **dict.fromkeys(("keepalive", "warntime", "deadtime"), "the times are token and consensus in corosync.conf"),
 }
-"""What has no effect with `engine corosync`, with the reason. The lines may stay for the way back."""
+"""Directives that are ignored with `engine corosync`, with the reason. They may remain, to allow switching back."""
 
 OF_VOTEQUORUM: dict[str, str] = {
     "arbiter": "a quorum device in corosync.conf (corosync-qdevice(8))",
@@ -300,7 +300,10 @@ OF_VOTEQUORUM: dict[str, str] = {
     "ping_group": "a quorum device with heuristics in corosync.conf (corosync-qdevice(8))",
     "wait_for_all": "wait_for_all in the section quorum of corosync.conf (votequorum(5))",
 }
-"""What is refused with `engine corosync`, with what takes its place: it would be a protection that is none."""
+"""Directives that are rejected with `engine corosync`, with their replacements.
+
+Ignoring them would suggest a protection that does not exist.
+"""
 
 ACCEPTED: dict[str, str] = {
     "crm": "the controller is always started",
@@ -308,7 +311,7 @@ ACCEPTED: dict[str, str] = {
     "crm_daemon_dir": "the daemons come with this installation",
     "crmd_spawns_pengine": "the controller starts the policy engine itself",
 }
-"""Directives whose wish is fulfilled anyway."""
+"""Classic directives that request behaviour which is always enabled."""
 
 _OTHER_WIRE = "the wire protocol is not that of the classic program"
 _OTHER_LOG = "messages go to logfile, debugfile and logfacility"
@@ -347,4 +350,4 @@ UNSUPPORTED: dict[str, str] = {
     "enable_config_writes": "whether configuration may be written follows from quorum",
     "release2": "it is a leftover of version 2",
 }
-"""Directives of the classic program that do nothing here, with the reason: a warning, not a spelling mistake."""
+"""Classic Heartbeat directives that are ignored with a warning, with the reason."""

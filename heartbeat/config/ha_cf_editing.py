@@ -1,4 +1,4 @@
-"""Nodes, their addresses and times in ha.cf, with everything else in the file as somebody wrote it."""
+"""Edit the nodes, addresses and timeouts in ha.cf, preserving the rest of the file."""
 
 import re
 from collections.abc import Collection, Iterable, Mapping
@@ -6,22 +6,21 @@ from collections.abc import Collection, Iterable, Mapping
 from heartbeat.addresses import common_bits, is_ipv6, parsed, plain
 
 _REMARK = re.compile(r"#|-{5,}")
-"""Where the values of a line end; see `heartbeat.config.ha_cf`."""
+"""Matches the start of a comment; see `heartbeat.config.ha_cf`."""
 _UCAST = ("ucast", "ucast6")
 _NEAR_BITS = 8
-"""Addresses of one network have at least so many in common."""
+"""The shortest common prefix for which two addresses are considered to be on the same network."""
 
 
 class CannotChange(ValueError):
-    """The file has no place for the change; the message says what was expected there."""
+    """The edit cannot be applied to this file. The message gives the reason."""
 
 
 def without_node(text: str, node: str, addresses: Collection[str] = (), own: Iterable[tuple[str, str]] = ()) -> str:
-    """The file without a node: its name in `node` lines, the `stonith_host` lines of devices that only it reaches, and
-    the `ucast` lines with its name or one of its addresses.
+    """Return the text with a node removed from the `node`, `stonith_host` and `ucast` lines.
 
-    The last line of a link stays, since the next node is put behind it: with this machine's address, where `own` has
-    that of the device (pairs).
+    The last `ucast` line of each link is kept, because new nodes are inserted after it. Its address is replaced by the
+    local one from `own`, a list of (device, address) pairs, if there is one.
     """
     lines = [_without(line, node) for line in _lines(text)]
     leaving = [node, *map(plain, addresses)]
@@ -43,7 +42,7 @@ def without_node(text: str, node: str, addresses: Collection[str] = (), own: Ite
 
 
 def _ucast_lines(lines: list[str]) -> list[tuple[int, str, str]]:
-    """The place of each, its device and its port."""
+    """Return the index, device and port of each `ucast` line."""
     found, port = [], ""
     for index, (directive, *values) in enumerate(map(_words, lines)):
         if directive == "udpport":
@@ -54,7 +53,7 @@ def _ucast_lines(lines: list[str]) -> list[tuple[int, str, str]]:
 
 
 def _address(line: str) -> str:
-    """Of a `ucast` line, however it is written."""
+    """Return the address of a `ucast` line in canonical form."""
     return plain(_words(line)[2])
 
 
@@ -63,15 +62,12 @@ def _says_ipv6(line: str) -> bool:
 
 
 def _with_address(line: str, address: str) -> str:
-    """A `ucast` line with another address, and all else as it was."""
+    """Return a `ucast` line with its address replaced."""
     return re.sub(r"^(\s*\S+\s+\S+\s+)" + re.escape(_words(line)[2]), lambda found: found[1] + address, line)
 
 
 def with_node(text: str, node: str, addresses: Iterable[tuple[str, str]]) -> str:
-    """The file with a node, and with its address on each device (pairs) whose links are `ucast`.
-
-    Raises CannotChange.
-    """
+    """Return the text with a node added, and a `ucast` line for each (device, address) pair. Raises CannotChange."""
     lines = _lines(text)
     named = [index for index, line in enumerate(lines) if _words(line)[0] == "node"]
     if not named:
@@ -84,7 +80,7 @@ def with_node(text: str, node: str, addresses: Iterable[tuple[str, str]]) -> str
 
 
 def with_moved_address(text: str, old: str, new: str) -> str:
-    """The file with another address in the place of one in its `ucast` lines. Raises CannotChange."""
+    """Return the text with an address replaced in all `ucast` lines. Raises CannotChange."""
     lines = _lines(text)
     found = {index: _address(lines[index]) for index, _, _ in _ucast_lines(lines)}
     if plain(old) not in found.values() and plain(new) not in found.values():
@@ -98,7 +94,7 @@ def with_moved_address(text: str, old: str, new: str) -> str:
 
 
 def with_times(text: str, times: Mapping[str, int]) -> str:
-    """The file with these directives, in milliseconds. A new one goes behind the last of them that is there."""
+    """Return the text with the given timeouts, in milliseconds. New directives are inserted after existing ones."""
     lines = _lines(text)
     for directive, value in times.items():
         word = f"{value}ms" if value % 1000 else str(value // 1000)
@@ -112,12 +108,15 @@ def with_times(text: str, times: Mapping[str, int]) -> str:
 
 
 def without_directives(text: str, names: Collection[str]) -> str:
-    """The file without their lines."""
+    """Return the text with all lines of the given directives removed."""
     return "".join(line for line in _lines(text) if _words(line)[0] not in names)
 
 
 def _device_here(lines: list[str], address: str) -> str:
-    """The device whose peers are nearest to an address, as each machine has names of its own; empty where none is."""
+    """Return the local interface whose peers share the longest prefix with `address`, or an empty string.
+
+    Interface names can differ between nodes, so the name used by the new node may not apply here.
+    """
     near: dict[str, int] = {}
     for index, device, _ in _ucast_lines(lines):
         near[device] = max(near.get(device, 0), common_bits(_address(lines[index]), address))
@@ -126,7 +125,7 @@ def _device_here(lines: list[str], address: str) -> str:
 
 
 def _add_address(lines: list[str], device: str, address: str) -> None:
-    """Behind the last of the device's links of its family; of those with another port behind the last of each port."""
+    """Insert a `ucast` line after the last line with the same device and address family, once for each port."""
     found = _ucast_lines(lines)
     ports = {index: port for index, its, port in found if its == device}
     if not ports:
@@ -155,7 +154,7 @@ def _lines(text: str) -> list[str]:
 
 
 def _words(line: str) -> list[str]:
-    """The directive as it is known, and its values."""
+    """Return the normalised directive name of a line, followed by its values."""
     directive, *values = _REMARK.split(line, maxsplit=1)[0].split() or [""]
     directive = directive.lower().replace("-", "_")
     if directive == "node":
@@ -164,7 +163,7 @@ def _words(line: str) -> list[str]:
 
 
 def _is_named(node: str, names: Iterable[str]) -> bool:
-    """Whether a node is among these names: upper and lower case are the same, since no two nodes differ by them."""
+    """Return whether `node` is in `names`, ignoring case."""
     return node.lower() in [name.lower() for name in names]
 
 

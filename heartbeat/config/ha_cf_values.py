@@ -1,4 +1,4 @@
-"""The values that stand in ha.cf: durations, numbers, names, devices and addresses."""
+"""Parsers for the values in ha.cf: durations, numbers, names, devices and addresses."""
 
 import re
 from ipaddress import IPv6Address
@@ -29,7 +29,7 @@ _FALSE = frozenset({"false", "off", "no", "n", "0"})
 
 
 class BadValue(ValueError):
-    """A word of ha.cf is not what its place needs; `expected` says what would be."""
+    """A value in ha.cf is invalid. `expected` describes the valid values."""
 
     def __init__(self, value: str, expected: str) -> None:
         super().__init__(f"{value!r}; expected {expected}")
@@ -38,9 +38,9 @@ class BadValue(ValueError):
 
 
 def duration(word: str, at_least: int = 1) -> Milliseconds:
-    """Whole milliseconds of `2`, `0.5`, `1500ms`, `2s`; the unit is seconds where none stands.
+    """Parse a duration such as `2`, `0.5` or `1500ms` into milliseconds. The default unit is seconds.
 
-    Raises BadValue, also below `at_least` milliseconds or above a day.
+    Raises BadValue if it is malformed, shorter than `at_least` milliseconds or longer than a day.
     """
     match = _DURATION.fullmatch(word.lower())
     if match is None or match[2] not in _MICROSECONDS:
@@ -54,14 +54,14 @@ def duration(word: str, at_least: int = 1) -> Milliseconds:
 
 
 def whole_number(word: str, low: int, high: int) -> int:
-    """A decimal number within these ends. Raises BadValue."""
+    """Parse a decimal integer from `low` to `high` inclusive. Raises BadValue."""
     if not (word.isascii() and word.isdigit() and len(word) <= 9 and low <= int(word) <= high):
         raise BadValue(word, f"a whole number from {low} to {high}")
     return int(word)
 
 
 def boolean(word: str) -> bool:
-    """The classic words for true and false, in any case. Raises BadValue."""
+    """Parse a boolean such as `on` or `no`, ignoring case. Raises BadValue."""
     if word.lower() in _TRUE:
         return True
     if word.lower() in _FALSE:
@@ -70,24 +70,21 @@ def boolean(word: str) -> bool:
 
 
 def node_name(word: str) -> str:
-    """A node's name as `uname -n` may print it. Raises BadValue."""
+    """Validate and return a node name. Raises BadValue."""
     if _NAME.fullmatch(word) is None:
         raise BadValue(word, "a node name as `uname -n` prints it (letters, digits, dots, dashes)")
     return word
 
 
 def device(word: str) -> str:
-    """A network interface's name; whether it exists is seen at start. Raises BadValue."""
+    """Validate the syntax of a network interface name. Its existence is checked at startup. Raises BadValue."""
     if not 1 <= len(word) <= 15 or "/" in word or word in (".", "..") or not word.isascii() or not word.isprintable():
         raise BadValue(word, "the name of a network interface such as eth0")
     return word
 
 
 def host(word: str) -> str:
-    """The address of one host, a link-local one perhaps with its zone; or a name that is resolved at start.
-
-    Raises BadValue.
-    """
+    """Parse a unicast address or host name. A link-local address may have a zone. Raises BadValue."""
     address = parsed(word)
     if address is None:
         looks_like_number = word.replace(".", "").isdigit()
@@ -96,7 +93,7 @@ def host(word: str) -> str:
         return word
     if isinstance(address, IPv6Address) and address.ipv4_mapped:
         raise BadValue(word, f"an IPv4 address as such: {address.ipv4_mapped}")
-    # The prefix for addresses that are translated to IPv4 (RFC 6052) lies in what is reserved.
+    # Reserved IPv6 addresses are allowed, because they include the NAT64 prefix (RFC 6052).
     if address.is_multicast or address.is_unspecified or (address.version == 4 and address.is_reserved):
         raise BadValue(word, f"the IPv{address.version} address of one host")
     if "%" not in word:
@@ -110,7 +107,7 @@ def host(word: str) -> str:
 
 
 def host_anywhere(word: str) -> str:
-    """As `host`, where nothing else says on which interface it is. Raises BadValue."""
+    """Parse an address or host name, requiring a zone on a link-local address. Raises BadValue."""
     found = host(word)
     if is_link_local(found) and not zone_of(found):
         raise BadValue(word, f"a link-local address with its interface, such as {found}%eth0")
@@ -118,7 +115,7 @@ def host_anywhere(word: str) -> str:
 
 
 def host_on(word: str, interface: str) -> str:
-    """As `host`, on this interface and so without a zone. Raises BadValue."""
+    """Parse an address or host name on `interface`, and return it without a zone. Raises BadValue."""
     found = host(word)
     if zone_of(found) not in ("", interface):
         raise BadValue(word, f"an address on {interface}, the interface of this line: {without_zone(found)}")
@@ -126,7 +123,7 @@ def host_on(word: str, interface: str) -> str:
 
 
 def multicast_group(word: str) -> str:
-    """A multicast address that leaves the machine. Raises BadValue."""
+    """Parse a multicast address whose scope extends beyond the local machine. Raises BadValue."""
     address = None if "%" in word else parsed(word)
     if address is None or not address.is_multicast:
         raise BadValue(word, "a multicast address from 224.0.0.0 to 239.255.255.255, or of IPv6 such as ff12::694")
@@ -136,7 +133,7 @@ def multicast_group(word: str) -> str:
 
 
 def absolute_path(word: str) -> str:
-    """A path from the root. Raises BadValue."""
+    """Validate and return an absolute file path. Raises BadValue."""
     if not word.startswith("/") or "\0" in word:
         raise BadValue(word, "an absolute path such as /var/log/ha-log")
     if word.endswith("/"):
@@ -145,7 +142,7 @@ def absolute_path(word: str) -> str:
 
 
 def facility(word: str) -> str | None:
-    """A syslog facility; None for `none`. Raises BadValue."""
+    """Parse a syslog facility, returning None for `none`. Raises BadValue."""
     name = word.lower()
     if name == "none":
         return None

@@ -1,16 +1,16 @@
-"""The three kinds of link that ha.cf may name."""
+"""The broadcast, multicast and unicast links that ha.cf can define, and the arbiter's address."""
 
 from dataclasses import dataclass
 
 from heartbeat.addresses import is_ipv6, parsed
 
 UDP_PORT_DEFAULT = 694
-"""IANA: ha-cluster."""
+"""The port that IANA assigns to the ha-cluster service."""
 
 
 @dataclass(frozen=True, slots=True)
 class Bcast:
-    """`bcast DEVICE`: datagrams to the broadcast address of the device's network."""
+    """A broadcast link, defined by `bcast DEVICE`."""
 
     device: str
     port: int = UDP_PORT_DEFAULT
@@ -18,7 +18,7 @@ class Bcast:
 
 @dataclass(frozen=True, slots=True)
 class Mcast:
-    """`mcast DEVICE GROUP PORT TTL LOOP`."""
+    """A multicast link, defined by `mcast DEVICE GROUP PORT TTL LOOP`."""
 
     device: str
     group: str
@@ -29,17 +29,17 @@ class Mcast:
 
 @dataclass(frozen=True, slots=True)
 class Ucast:
-    """`ucast DEVICE ADDRESS`: datagrams to one peer; a line with this node's own address has no effect."""
+    """A unicast link to one peer, defined by `ucast DEVICE ADDRESS`. A node never sends to its own address."""
 
     device: str
     address: str
     """An address without a zone, or a host name."""
     port: int = UDP_PORT_DEFAULT
     only_ipv6: bool = False
-    """`ucast6` with a name: its IPv4 address is not meant."""
+    """Whether the host name must be resolved to an IPv6 address, as for `ucast6`."""
 
     def may_be_with(self, address: str) -> bool:
-        """Whether a node with this address can be on the same link, as far as the line tells."""
+        """Return whether `address` is compatible with this link's address family."""
         if self.only_ipv6:
             return is_ipv6(address)
         return parsed(self.address) is None or is_ipv6(self.address) == is_ipv6(address)
@@ -47,7 +47,7 @@ class Ucast:
 
 @dataclass(frozen=True, slots=True)
 class ArbiterPlace:
-    """`arbiter NAME [ADDRESS]`: a third machine that decides between two nodes."""
+    """The name and address of a two-node cluster's arbiter, defined by `arbiter NAME [ADDRESS]`."""
 
     name: str
     address: str
@@ -62,7 +62,7 @@ Link = Bcast | Mcast | Ucast
 
 
 def describe(link: Link) -> str:
-    """The link's words in ha.cf."""
+    """Return a short description of a link in ha.cf syntax."""
     match link:
         case Bcast(device):
             return f"bcast {device}"

@@ -1,1 +1,1 @@
-"""The second engine: views, quorum and messages above a Corosync that runs beside it (docs/design/corosync.md)."""
+"""Membership, quorum and messaging on top of Corosync. See docs/design/corosync.md."""

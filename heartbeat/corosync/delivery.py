@@ -1,7 +1,8 @@
-"""Messages between the members' controllers on Corosync (pure core), for one life.
+"""The pure core that delivers controller messages over Corosync during one incarnation of a node.
 
-The group gives the order. A long message goes by the streams of `heartbeat.session`, and only its place goes through
-the group, so that a document delays nobody's token; where no stream comes up it goes through the group in pieces.
+The Corosync process group determines the order. A large message travels over a TCP stream (`heartbeat.session`) and
+only a placeholder goes through the group, so that a large CIB does not delay the token. If no stream is available, the
+message goes through the group in fragments.
 """
 
 from collections import deque
@@ -31,31 +32,34 @@ LINK_TIMER = TIMER_PREFIX + "link"
 STREAM_TIMER = TIMER_PREFIX + "stream"
 
 LINK_WAIT_MS = 1000
-"""For so long after a life first came into the view, a long message waits for a stream to it."""
+"""How long after a member joins a large message waits for a stream to that member."""
 
 DeliveryEffect = SessionEffect | Multicast
 
 
 @dataclass(slots=True)
 class _Inbox:
-    """What one member has sent in the installed view, and is not delivered yet."""
+    """The messages from one member that were received in the current view but are not yet delivered."""
 
     serial: int = 0
     pieces: bytearray = field(default_factory=bytearray)
     waiting: deque[bytes | None] = field(default_factory=deque)
-    """In the sender's order; None is the place of one that comes by the stream."""
+    """Messages in the sender's order. None is a placeholder for a message that arrives over the stream."""
     streamed: deque[bytes] = field(default_factory=deque)
     held_bytes: int = 0
     moved_at: int = 0
-    """When the wait for the stream began, or something came by it."""
+    """The time at which the wait for the stream began, or the stream last delivered data."""
     is_broken: bool = False
 
 
 class GroupDelivery:
-    """Owns the promise: each message once, in its sender's order, within its view, or `StreamBroken` ends the view."""
+    """Delivers each message once, in its sender's order and within its view.
+
+    On failure, `StreamBroken` ends the view.
+    """
 
     def __init__(self, me: Member, message_max: int, payload_max: int, patience_ms: int) -> None:
-        """`patience_ms`: a stream that brings nothing for so long, while a message waits for it, is broken."""
+        """A stream is considered broken if an announced message makes no progress for `patience_ms`."""
         self._me = me
         self._message_max = message_max
         self._payload_max = payload_max
@@ -68,10 +72,10 @@ class GroupDelivery:
         self._serial = 0
         self._inboxes: dict[Member, _Inbox] = {}
         self._early: list[tuple[Member, Carried]] = []
-        """Of the view that this node has proposed and others have installed."""
+        """Messages for a view that this node has proposed and that other members have already installed."""
 
     def installed(self, view: View, now: Milliseconds) -> list[DeliveryEffect]:
-        """What was under way in the view before is dropped."""
+        """Switch to a newly installed view, dropping the undelivered messages of the previous view."""
         self._view, self._serial = view, 0
         self._outbox.clear()
         self._inboxes = {member: _Inbox() for member in view.members if member != self._me}
@@ -83,13 +87,13 @@ class GroupDelivery:
         return effects
 
     def end(self, now: Milliseconds) -> list[DeliveryEffect]:
-        """This life is over: its connections are closed."""
+        """Close all streams because this incarnation has ended."""
         self._view, self._inboxes = None, {}
         self._outbox.clear()
         return self.stream(LifeChanged(Member(self._me.name, self._me.generation + 1)), now)
 
     def timer(self, name: str, now: Milliseconds) -> list[DeliveryEffect]:
-        """One of these, or of the session."""
+        """Handle the expiry of a delivery or session timer."""
         if name == LINK_TIMER:
             return self._send(now)
         return self._watch_streams(now) if name == STREAM_TIMER else self.stream(TimerFired(name), now)
@@ -97,7 +101,7 @@ class GroupDelivery:
     # sending
 
     def transmit(self, message: Transmit, now: Milliseconds) -> list[DeliveryEffect]:
-        """The controller's message; dropped when its view is over."""
+        """Send a message for the controller, or drop it if its view has ended."""
         if self._view is None or message.view != self._view.number or not self._receivers(message.to):
             return []
         self._outbox.append(message)
@@ -141,9 +145,10 @@ class GroupDelivery:
     # receiving
 
     def carried(self, sender: Member, carried: Carried, proposed: int, now: Milliseconds) -> list[DeliveryEffect]:
-        """Corosync may deliver in a later ring what was sent in an earlier one, and lose some of it in between.
+        """Handle a message or fragment that the process group delivered.
 
-        `proposed`: the number that this node proposed last. Nobody has installed a later view that names it.
+        Corosync may deliver messages in a later ring than they were sent in, and may lose some in between. `proposed`
+        is the last view number that this node proposed. No later view can include this node.
         """
         number = 0 if self._view is None else self._view.number
         if carried.view > number:
@@ -175,7 +180,7 @@ class GroupDelivery:
         return [*effects, *self._watch_streams(now)] if carried.streamed else effects
 
     def stream(self, event: SessionEvent, now: Milliseconds) -> list[DeliveryEffect]:
-        """An event of the streams."""
+        """Handle an event from the TCP streams."""
         match event:
             case PeerLinkUp(peer, link):
                 self._links[link] = peer

@@ -1,8 +1,8 @@
-"""What the shell tells `heartbeat.corosync.node.CorosyncNode`, and what it is asked to do.
+"""The events and effects of `heartbeat.corosync.node.CorosyncNode`.
 
-What both engines have in common is in `heartbeat.events`, with the rules for `Booted` and `Paused`; here a pause counts
-when it is longer than the token's time. The group's events (`GroupChanged`, `RingChanged`, `GroupDelivered`) are given
-in the order in which its one handle had them. `QuorumSaid` comes by another handle, before or after them.
+`heartbeat.events` defines those common to both cluster stacks, and the rules for `Booted` and `Paused`. On Corosync, a
+pause is reported if it exceeds the token timeout. `GroupChanged`, `RingChanged` and `GroupDelivered` come from one
+handle and keep their order. `QuorumSaid` comes from another handle and is not ordered relative to them.
 """
 
 from typing import Literal
@@ -23,7 +23,7 @@ class RingNode(msgspec.Struct, frozen=True):
 
 
 class RingSettings(msgspec.Struct, frozen=True):
-    """What the running Corosync goes by. As an event: it has read its file again."""
+    """The settings of the running Corosync. As an event, this means that Corosync reloaded its configuration."""
 
     node: int
     """This node's id."""
@@ -31,7 +31,7 @@ class RingSettings(msgspec.Struct, frozen=True):
     token_ms: int
     consensus_ms: int
     device_ms: int = 0
-    """`quorum.device.sync_timeout` where there is a device: so long a new ring may wait for it, and deliver nothing."""
+    """`quorum.device.sync_timeout`, or 0 without a quorum device. A new ring may deliver nothing for this long."""
     device_arbitrates: bool = False
     """See `Timeouts.device_arbitrates`."""
 
@@ -42,56 +42,56 @@ class RingSettings(msgspec.Struct, frozen=True):
 
 
 class Departure(msgspec.Struct, frozen=True):
-    """An entry of the group's list of those that left."""
+    """A process that left the Corosync process group, and the reason."""
 
     process: Process
     reason: Literal["leave", "nodedown", "procdown"]
 
 
 class GroupChanged(msgspec.Struct, frozen=True, tag=True):
-    """The group has other members. After JoinGroup the first one names this process."""
+    """The process group's membership changed. The first such event after `JoinGroup` includes this process."""
 
     members: tuple[Process, ...]
     left: tuple[Departure, ...] = ()
 
 
 class RingChanged(msgspec.Struct, frozen=True, tag=True):
-    """Corosync has another membership; also said once after each JoinGroup."""
+    """Corosync's ring membership changed. This is also reported once after each `JoinGroup`."""
 
     ring: RingId
     nodes: tuple[int, ...]
 
 
 class GroupDelivered(msgspec.Struct, frozen=True, tag=True):
-    """A message in the group's order. This node's own come back like the others."""
+    """The process group delivered a message in agreed order. A node also receives its own messages."""
 
     sender: Process
     message: GroupMessage
 
 
 class QuorumSaid(msgspec.Struct, frozen=True, tag=True):
-    """Votequorum's word for a ring: at the start, for each new ring, and when it changes within one."""
+    """The quorum state of a ring, reported at startup, for each new ring and on each change."""
 
     ring: RingId
     quorate: bool
     two_node: bool = False
-    """`two_node` is in force: both halves of a split have quorum."""
+    """Whether `two_node` is active, so that both sides of a network partition have quorum."""
 
 
 class LastWordHeard(msgspec.Struct, frozen=True, tag=True):
-    """Somebody speaks for a life whose process has died (`heartbeat.last_words`)."""
+    """A crash announcement arrived for a node whose heartbeat daemon has died (`heartbeat.last_words`)."""
 
     word: LastWord
 
 
 class CorosyncPaused(msgspec.Struct, frozen=True, tag=True):
-    """Corosync has not answered for longer than the token. Said once, before anything that it gives afterwards."""
+    """Corosync was unresponsive for longer than the token timeout. This precedes any later event from Corosync."""
 
     duration_ms: int
 
 
 class CorosyncEnded(msgspec.Struct, frozen=True, tag=True):
-    """A handle has lost its Corosync."""
+    """The connection to Corosync was lost."""
 
     reason: str
 
@@ -110,15 +110,15 @@ CorosyncEvent = (
 
 
 class JoinGroup(msgspec.Struct, frozen=True, tag=True):
-    """Join with a new handle; try again for as long as Corosync says so, or still knows the one before."""
+    """Join the process group with a new handle. Retry while Corosync is busy or still lists the previous handle."""
 
 
 class LeaveGroup(msgspec.Struct, frozen=True, tag=True):
-    """Leave and close the handle. Nothing more of it is given, and nothing that waits is sent."""
+    """Leave the process group and close the handle, discarding pending events and unsent messages."""
 
 
 class Multicast(msgspec.Struct, frozen=True, tag=True):
-    """Send to the group, agreed, behind all that was asked before. "Try again" is the shell's to heed."""
+    """Send a message to the process group in agreed order, after all earlier ones. The I/O shell handles retries."""
 
     message: GroupMessage
 

@@ -1,7 +1,7 @@
-"""The daemon's handles to Corosync, each in a thread of its own: the library blocks, and the daemon's loop must not.
+"""Threads that own the daemon's Corosync handles, so that blocking library calls do not stall the event loop.
 
-A thread hands what comes to the loop, in order, and reads no further while the loop is behind: then it waits at
-Corosync. Nothing is handed over after `close`.
+Each thread passes events to the loop in order. If the loop falls behind, the thread stops reading and the events queue
+up in Corosync. No events are delivered after `close`.
 """
 
 import asyncio
@@ -23,27 +23,27 @@ from heartbeat.corosync.running import Ring, RingUnusable, links_to, read_ring
 from heartbeat.realtime import take_realtime_class
 
 HANDED_MAX = 32
-"""So many things may wait for the loop; it takes more than that in one turn."""
+"""The maximum number of events that a thread queues for the loop. The loop handles more than this per iteration."""
 UNDER_WAY_MAX = 16
-"""So many messages are sent before the first has come back. The library spins when Corosync lets hundreds wait."""
+"""The maximum number of messages sent but not yet delivered back. The library busy-waits if hundreds are pending."""
 AGAIN_S_MIN, AGAIN_S_MAX = 0.002, 0.05
 LINKS_EVERY_S = 1.0
 
 _CLOSED_LOOK_S = 0.1
 
 Connected = Mapping[int, frozenset[int]]
-"""By node, the links that reach it."""
+"""The numbers of the connected links, by node ID."""
 
 
 @dataclass(frozen=True, slots=True)
 class Owner:
-    """What all handles have of the daemon."""
+    """The daemon's event loop, priority and error callback, shared by all handle threads."""
 
     loop: asyncio.AbstractEventLoop
     priority: int | None
-    """Of the loop's real-time class: it would wait for a thread of a lower one that holds the interpreter."""
+    """The loop's real-time priority. Threads use it too, to avoid priority inversion on the interpreter lock."""
     lost: Callable[[str], None]
-    """A handle has lost its Corosync, with the reason."""
+    """Called with the reason when a handle loses its connection to Corosync."""
 
 
 class _Worker(ABC):
@@ -59,22 +59,22 @@ class _Worker(ABC):
         self._thread.start()
 
     def wake(self) -> None:
-        """Have it look again."""
-        with contextlib.suppress(OSError):  # it has enough to wake it, or has ended
+        """Wake the thread so that it checks for new work."""
+        with contextlib.suppress(OSError):  # a wake-up is already pending, or the thread has exited
             self._bell.send(b"!")
 
     def close(self) -> None:
-        """Give the handle back, as soon as the library lets the thread."""
+        """Ask the thread to release its handle and exit once the current library call returns."""
         self._is_closed = True
         self._bell.close()
 
     def wait(self, seconds: float | None) -> None:
-        """For the end that follows `close`."""
+        """Wait for the thread to exit after `close`."""
         self._thread.join(seconds)
 
     @abstractmethod
     def _work(self) -> None:
-        """Until it is closed. Raises CorosyncError."""
+        """Serve the Corosync handle until it is closed. Raises CorosyncError."""
 
     def _run(self) -> None:
         if self._owner.priority is not None:
@@ -101,7 +101,7 @@ class _Worker(ABC):
             deed()
 
     def _rest(self, seconds: float | None, *descriptors: int) -> None:
-        """Until one of them has something, or it is woken."""
+        """Block until a descriptor is readable, `wake` is called or the timeout expires."""
         poll = select.poll()
         for descriptor in (self._rung.fileno(), *descriptors):
             poll.register(descriptor, select.POLLIN)
@@ -115,7 +115,7 @@ def _raise(mistake: Exception) -> None:
 
 
 class GroupHandle(_Worker):
-    """One stay in a group."""
+    """A thread that joins a Corosync process group once, and sends and receives messages until it is closed."""
 
     def __init__(
         self,
@@ -125,23 +125,23 @@ class GroupHandle(_Worker):
         changed: Callable[[GroupChanged | RingChanged], None],
         before: "GroupHandle | None" = None,
     ) -> None:
-        """`before`: the stay that has to end first."""
+        """`before` is the previous handle, which must leave the group before this one joins."""
         super().__init__("group", owner)
         self._name, self._delivered, self._changed, self._before = name, delivered, changed, before
         self._outbox: deque[bytes] = deque()
         self._asked_bytes = 0
         self._sent_bytes = 0
-        """Each is counted by one thread alone."""
+        """The bytes that Corosync has accepted. Each byte counter has a single writer thread, so no lock is needed."""
         self._under_way = 0
         self._node = 0
 
     @property
     def waiting_bytes(self) -> int:
-        """Of what Corosync has not taken yet."""
+        """The size of the queued messages that Corosync has not accepted yet."""
         return self._asked_bytes - self._sent_bytes
 
     def send(self, data: bytes) -> None:
-        """Behind all that was given before."""
+        """Append a message to the send queue."""
         self._asked_bytes += len(data)
         self._outbox.append(data)
         self.wake()
@@ -173,7 +173,7 @@ class GroupHandle(_Worker):
                 self._rest(None if is_taken else again_s, descriptor)
 
     def _send_some(self, group: Group) -> bool:
-        """False: Corosync said "try again"."""
+        """Send queued messages up to the window limit. Return False if Corosync asked for a retry."""
         while self._outbox and self._under_way < UNDER_WAY_MAX and not self._is_closed:
             if not group.send(self._outbox[0]):
                 return False
@@ -188,7 +188,10 @@ class GroupHandle(_Worker):
 
 
 class QuorumHandle(_Worker):
-    """Votequorum's word. It is asked all the time, to see that Corosync runs: it alone answers while a ring forms."""
+    """A thread that reports quorum changes and polls votequorum to check that Corosync is responsive.
+
+    Votequorum is the only service that responds while a ring is forming.
+    """
 
     def __init__(
         self,
@@ -208,7 +211,7 @@ class QuorumHandle(_Worker):
                 if quorum.dispatch():
                     continue
                 if self._last is not None:
-                    self._say(votes, self._last.ring, self._last.quorate)  # `two_node` may be another by now
+                    self._say(votes, self._last.ring, self._last.quorate)  # `two_node` may have changed
                 self._rest(self._every_ms() / 1000, descriptor)
 
     def _say(self, votes: Votequorum, ring: RingId, quorate: bool) -> None:
@@ -220,7 +223,7 @@ class QuorumHandle(_Worker):
 
 
 class RingHandle(_Worker):
-    """Corosync's configuration when it changes, and its links. It objects where Corosync is asked to end."""
+    """A thread that reports changes to Corosync's configuration and links, and vetoes unforced Corosync shutdowns."""
 
     def __init__(
         self,
@@ -265,7 +268,7 @@ class RingHandle(_Worker):
             ring = error
         while cmap.dispatch():
             pass
-        if not self._is_stale:  # else it may be half of one file and half of the next
+        if not self._is_stale:  # after a concurrent reload, the result could mix two configurations
             self._hand(partial(self._reloaded, ring))
 
 

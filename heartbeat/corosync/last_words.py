@@ -1,4 +1,4 @@
-"""The process of `heartbeat.last_words` on Corosync: it says the same sealed words in a group that all daemons hear."""
+"""The crash announcer (`heartbeat.last_words`) for Corosync, which sends through a separate process group."""
 
 import contextlib
 import sys
@@ -9,7 +9,7 @@ from heartbeat.corosync.messages import LAST_WORDS_GROUP
 
 
 class GroupVoice:
-    """A word that Corosync does not take is lost, as a datagram may be. One that is started anew is spoken through."""
+    """Sends crash announcements through Corosync on a best-effort basis, reconnecting if Corosync restarts."""
 
     def __init__(self) -> None:
         self._open = contextlib.ExitStack()
@@ -17,7 +17,7 @@ class GroupVoice:
         self._has_joined = False
 
     def say(self, word: bytes) -> None:
-        """To all that listen, once."""
+        """Send one announcement to the process group, without retrying."""
         try:
             if self._group is None:
                 self._group = self._open.enter_context(Group(LAST_WORDS_GROUP, lambda *_: None, lambda _: None))

@@ -1,9 +1,9 @@
-"""The handshake and the sealed frames of a stream connection between two nodes.
+"""The handshake and authenticated frames of a TCP stream between two nodes.
 
-Both sides say hello in the clear (name, generation, a fresh random nonce; the one who connected also the key number).
-The keys of both directions are derived from the secret and from both hellos as a whole. Each side then seals an empty
-frame as its first: who can open it knows that the other has the secret, and answers this very connection. From then on
-frames are numbered without a gap; anything else ends the connection.
+Each side sends a plaintext hello with its name, generation and a random nonce. The connecting side adds the key number.
+The keys for both directions are derived from the shared secret and both hellos. Each side then sends an authenticated
+empty frame, which proves that it has the secret and is not replaying another connection. Later frames are numbered
+consecutively, and any deviation closes the connection.
 """
 
 import struct
@@ -14,37 +14,37 @@ from heartbeat.messages import Engine, Member
 
 NONCE_BYTES = 32
 FRAME_BYTES_MAX = 32 * 1024
-"""A chunk of the session, with what the seal adds; a longer frame is refused before it is read."""
+"""The size limit for a session chunk plus authentication overhead. A larger frame is rejected before it is read."""
 
 _MAGICS: dict[Engine, bytes] = {"heartbeat": b"PKS\x01", "corosync": b"PKC\x01"}
 _HELLO = struct.Struct(">4sBQ32sB")
 
 
 class HandshakeFailed(ValueError):
-    """The other side is not, or can't show that it is, a node of this cluster."""
+    """The peer failed to authenticate as a node of this cluster."""
 
 
 class StreamHandshake:
-    """One side of a connection until both have shown that they know the secret."""
+    """One side of the handshake in which two nodes prove that they have the shared secret."""
 
     def __init__(
         self, keys: AuthKeys, me: Member, nonce: bytes, expected: str | None, engine: Engine = "heartbeat"
     ) -> None:
-        """`expected`: the name of the peer that this side connected to; None: the other side connected here."""
+        """`expected` is the peer's name for an outgoing connection, or None for an incoming connection."""
         assert len(nonce) == NONCE_BYTES
         self._keys = keys
         self._me = me
         self._engine = engine
         self._expected = expected
         self.hello = _encode_hello(keys.active.number if expected is not None else 0, me, nonce, engine)
-        """What to send first."""
+        """The first message to send."""
         self._seals: tuple[Seal, Seal] | None = None
         self.peer: Member | None = None
         self.key: Key | None = keys.active if expected is not None else None
-        """The connector's choice holds for both directions, so that a key can be changed node by node."""
+        """The key for both directions. The connecting side chooses it, so keys can be rotated one node at a time."""
 
     def take_hello(self, data: bytes) -> bytes:
-        """Take the other side's hello; returns the sealed proof to send. Raises HandshakeFailed."""
+        """Process the peer's hello and return the proof to send. Raises HandshakeFailed."""
         number, peer, engine = _decode_hello(data)
         if engine != self._engine:
             raise HandshakeFailed(
@@ -67,7 +67,7 @@ class StreamHandshake:
         return self._seals[0].seal(0, b"", b"")
 
     def take_proof(self, data: bytes) -> "StreamSeals":
-        """Take the other side's first sealed frame. Raises HandshakeFailed."""
+        """Verify the peer's first authenticated frame, completing the handshake. Raises HandshakeFailed."""
         assert self._seals is not None, "the hello comes first"
         try:
             payload = self._seals[1].open(0, b"", data)
@@ -79,7 +79,7 @@ class StreamHandshake:
 
 
 class StreamSeals:
-    """Seals and opens the frames of an established connection, in strict order."""
+    """Protects outgoing frames and verifies incoming frames of an established connection, in strict order."""
 
     def __init__(self, outbound: Seal, inbound: Seal) -> None:
         self._outbound = outbound
@@ -88,12 +88,12 @@ class StreamSeals:
         self._received = 0
 
     def seal(self, payload: bytes) -> bytes:
-        """The next frame to send."""
+        """Return the next outgoing frame, containing `payload`."""
         self._sent += 1
         return self._outbound.seal(self._sent, b"", payload)
 
     def open(self, frame: bytes) -> bytes:
-        """The payload of the next frame that came. Raises BadSeal: then the connection must end."""
+        """Verify the next incoming frame and return its payload. On BadSeal, the caller must close the connection."""
         payload = self._inbound.open(self._received + 1, b"", frame)
         self._received += 1
         return payload

@@ -1,1 +1,1 @@
-"""The process around the core (`heartbeat.node`): its loop, socket, log, state file, watchdog and reload."""
+"""The I/O shell of the heartbeat daemon: event loop, control socket, log, state file, watchdog and reload."""

@@ -18,7 +18,7 @@ from ipc.output import reopen_output
 
 
 def run(directories: NodeDirectories) -> int:
-    """Wait for a surviving last-words process, or do its work. Return the exit code."""
+    """Wait for a surviving crash announcer, or stop the resources in its place. Return the exit code."""
     try:
         while load_plan(directories.run) is not None and not is_locked(directories.run / "heartbeat.lock"):
             if (lock := take_lock(directories.run / LAST_WORDS_LOCK)) is not None:

@@ -1,4 +1,4 @@
-"""The Unix socket of heartbeat: its children (crmd, lrmd) and tools (`heartbeat status`, `reload`, `stop`)."""
+"""The heartbeat daemon's Unix socket, used by crmd, lrmd and the `heartbeat` command."""
 
 import asyncio
 from typing import Protocol
@@ -49,16 +49,16 @@ ControlEvent = ChildAttached | ChildDetached | ControllerSaid | ExecutorReported
 
 
 class Shell(Protocol):
-    """What the socket needs of the daemon."""
+    """The daemon methods that the control socket calls."""
 
     def give(self, event: ControlEvent) -> None:
         """Queue an event for the core."""
 
     def status(self) -> Status:
-        """Where things stand."""
+        """Return the daemon's current status."""
 
     async def take_files(self, take: TakeFiles) -> FilesTaken:
-        """Go on with what the files say now, or with a change in them."""
+        """Reload ha.cf and authkeys, first applying any edit in the request."""
         ...
 
     async def reload(self, take: TakeFiles) -> FilesTaken:
@@ -70,7 +70,7 @@ class Shell(Protocol):
 
 
 class ControlSocket:
-    """Turns what clients say into events. Per child process the newest connection counts."""
+    """Converts client messages into events. For each child process, only the newest connection is used."""
 
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
@@ -79,18 +79,18 @@ class ControlSocket:
         self._open: dict[asyncio.Task[object], unix.Connection] = {}
         self._taking: set[asyncio.Task[None]] = set()
         self._stoppers: list[unix.Connection] = []
-        """Who asked the node to stop."""
+        """The clients that are waiting for the node to stop."""
         self._welcomed = False
-        """crmd was told where things stand; before that, it is told nothing else."""
+        """Whether crmd has been sent `Welcome`. No other message may precede it."""
 
     def to_controller(self, message: HeartbeatToController) -> None:
-        """Tell crmd, if it is attached."""
+        """Send a message to crmd if it is attached."""
         self._welcomed = self._welcomed or isinstance(message, Welcome)
         if self._welcomed:
             self._tell("crmd", message)
 
     def to_executor(self, message: SupervisorToChild) -> None:
-        """Tell lrmd, if it is attached."""
+        """Send a message to lrmd if it is attached."""
         self._tell("lrmd", message)
 
     def _tell(self, process: ProcessName, message: HeartbeatToController) -> None:
@@ -99,7 +99,7 @@ class ControlSocket:
             connection.send(_encode(message))
 
     async def serve(self, connection: unix.Connection) -> None:
-        """One client, from its first message to its end."""
+        """Serve one client until it disconnects."""
         is_visitor = not may(connection.who, Deed.STOP_NODE)
         if is_visitor and (refusal := self._visitors.come(connection)):
             connection.send(_encode(NotPermitted(refusal)))
@@ -115,7 +115,7 @@ class ControlSocket:
                 self._visitors.go(connection)
 
     async def close(self, left_running: tuple[str, ...]) -> None:
-        """End all connections: that is how clients learn that this process goes."""
+        """Close all connections, which signals to the clients that the daemon is exiting."""
         for connection in self._stoppers:
             connection.send(_encode(Stopped(left_running)))
         for connection in self._open.values():
@@ -145,7 +145,7 @@ class ControlSocket:
     async def _serve_child(self, connection: unix.Connection, process: ProcessName) -> None:
         if not self._may(connection, Deed.BE_DAEMON, f"be {process}"):
             return
-        pid = connection.peer.pid  # what the kernel says, not what the message does
+        pid = connection.peer.pid  # trust the socket credentials, not the message
         earlier = self._children.get(process)
         self._children[process] = connection
         self._welcomed = self._welcomed and process != "crmd"
@@ -161,7 +161,7 @@ class ControlSocket:
                 else:
                     self._shell.give(ExecutorReported(_decode_executor(frame)))
         finally:
-            if self._children.get(process) is connection:  # else a newer one took its place: nobody is missing
+            if self._children.get(process) is connection:  # otherwise a newer connection replaced this one
                 del self._children[process]
                 self._welcomed = self._welcomed and process != "crmd"
                 self._shell.give(ChildDetached(process, pid))
@@ -180,7 +180,7 @@ class ControlSocket:
         self.to_controller(await self._shell.take_files(take))
 
     async def _serve_status(self, connection: unix.Connection) -> None:
-        """A client may ask again and again."""
+        """Answer status queries until the client disconnects or sends another kind of message."""
         while True:
             connection.send(_encode(self._shell.status()))
             frame = await connection.receive()
@@ -188,7 +188,7 @@ class ControlSocket:
                 return
 
     async def _serve_stop(self, connection: unix.Connection, stop: StopNode) -> None:
-        """The answer comes with the end of the process: what was left running, and the end of the connection."""
+        """Begin stopping the node. The client receives its reply from `close`, when the daemon exits."""
         if not self._may(connection, Deed.STOP_NODE, "stop this node"):
             return
         self._shell.give(StopNodeAsked(stop.reason, stop.within_ms))
@@ -200,7 +200,7 @@ class ControlSocket:
             self._stoppers.remove(connection)
 
     def _may(self, connection: unix.Connection, deed: Deed, words: str) -> bool:
-        """Whether a client may do this; if not, he and the log are told."""
+        """Return whether the client is authorised. If not, send it an error and log the denial."""
         if may(connection.who, deed):
             return True
         text = f"only {those_who_may(deed)} may {words}"

@@ -1,4 +1,4 @@
-"""All that seals and opens with this node's keys: they change together."""
+"""Keep datagrams, streams and crash announcements on the same set of authentication keys."""
 
 import os
 
@@ -16,7 +16,7 @@ _encode = msgspec.msgpack.Encoder().encode
 
 
 class KeyRing:
-    """The keys of authkeys, in use by one life after the other."""
+    """Holds the keys from authkeys and updates all their users when the keys or the incarnation change."""
 
     def __init__(self, keys: AuthKeys, streams: StreamHub, will: LastWordsProcess) -> None:
         self.keys = keys
@@ -27,14 +27,14 @@ class KeyRing:
         self._me: Member | None = None
 
     def new_life(self, me: Member | None) -> None:
-        """From now on this node is `me` (None: not yet anybody)."""
+        """Switch to the incarnation `me`. None means that the next incarnation has not begun yet."""
         self._me = me
         self._sealer = None if me is None else DatagramSealer(self.keys, me, os.urandom(SALT_BYTES))
         self._streams.new_life(me)
         self._seal_will()
 
     def take(self, keys: AuthKeys) -> None:
-        """authkeys changed; this life goes on."""
+        """Switch to new keys without starting a new incarnation."""
         self.keys = keys
         self._opener.take(keys)
         self._streams.take(keys)
@@ -47,9 +47,9 @@ class KeyRing:
             self._will.seal(self._sealer, self._me, _encode)
 
     def seal(self, packet: Packet | SizePacket | Echo | OtherEngine | Ask) -> bytes | None:
-        """The datagram that carries it; None while this node is nobody."""
+        """Return an authenticated datagram containing the packet, or None between incarnations."""
         return None if self._sealer is None else self._sealer.seal(_encode(packet))
 
     def open(self, data: bytes, link: str) -> OpenedDatagram:
-        """Check a datagram that came on this link. Raises `datagram_seal.DatagramRefused`."""
+        """Verify and decode a datagram received on `link`. Raises `DatagramRefused`."""
         return self._opener.open(data, link)

@@ -1,4 +1,4 @@
-"""Keeps a process ready that speaks for this one after its death (`last_words`), and tells it what to say and where."""
+"""Start and update the helper process that notifies the other nodes if this daemon crashes."""
 
 import os
 import signal
@@ -26,16 +26,20 @@ from ipc.output import OUTPUT_VARIABLE, rotation_waits
 from ipc.units import Milliseconds
 
 AGAIN_MS = 10_000
-"""A process that ended, or could not be started, is started again after this time."""
+"""The minimum interval between attempts to start the crash announcer."""
 
 END_S_MAX = 1.0
 
 
 class LastWordsProcess:
-    """Invariant: the process has the newest testament, and the lock that keeps a later life silent while it speaks."""
+    """The daemon's handle to its crash announcer process.
+
+    The process always has the latest plan. It also holds the lock that prevents a new incarnation from starting until
+    it has finished.
+    """
 
     def __init__(self, directories: NodeDirectories, priority: int | None, log: Log, program: str) -> None:
-        """`priority`: of the real-time class to speak in. `program`: the file that is run."""
+        """`program` is the file to run, and `priority` is the real-time priority for sending announcements."""
         self._program = program
         self._directories = directories
         self._priority = priority
@@ -47,7 +51,7 @@ class LastWordsProcess:
         self._not_before = Milliseconds(0)
 
     def seal(self, sealer: DatagramSealer, me: Member, encode: Callable[[LastWord], bytes]) -> None:
-        """A new life: these are its last words."""
+        """Prepare the authenticated crash announcements for the incarnation `me`."""
         emptying, empty, failed = (
             encode(LastWord(me, "emptying", HOLDS_MS)),
             encode(LastWord(me, "empty", 0)),
@@ -60,9 +64,10 @@ class LastWordsProcess:
         self._words = sealed[:first], sealed[first:second], sealed[second:]
 
     def keep(self, node: str, links: Iterable[UdpLink], now: Milliseconds, *, understood: bool) -> None:
-        """To be called often: start the process where it is missing, and tell it what changed.
+        """Start the crash announcer if necessary and send it any change to the plan. Call this periodically.
 
-        `understood`: all that listen know last words; others would take them for damaged packets.
+        `understood` means that all peers support crash announcements. Older versions would report them as corrupt
+        packets.
         """
         if not self._words:
             return
@@ -74,7 +79,7 @@ class LastWordsProcess:
             return
         try:
             _hand_over(self._connection, plan)
-        except OSError:  # it ended just now, or has not read the ones before yet: the next time
+        except OSError:  # the process has exited or is behind; retry on the next call
             return
         if understood and (self._told is None or not self._told.emptying):
             text = "Should this process die, the others are told how far this node has stopped what it runs"
@@ -82,13 +87,13 @@ class LastWordsProcess:
         self._told = plan
 
     def reopen_log(self) -> None:
-        """The file that the process would write to was renamed."""
+        """Signal the crash announcer to reopen its log file after log rotation."""
         if self._process is not None:
             self._process.send_signal(signal.SIGHUP)
 
     def dismiss(self) -> None:
-        """This process ends in good order: nothing is to be said."""
-        self._words = ()  # so that `keep`, called once more before the end, makes nobody ready
+        """Stop the crash announcer without any announcement, because the daemon is exiting cleanly."""
+        self._words = ()  # prevents a later call from restarting the process
         self._end_process()
         discard_plan(self._directories.run)
 
@@ -123,10 +128,10 @@ class LastWordsProcess:
 
     def _spawn(self) -> None:
         lock = take_lock(self._directories.run / LAST_WORDS_LOCK)
-        if lock is None:  # somebody tries it in this instant
+        if lock is None:  # another process is testing the lock
             self._not_before = Milliseconds(0)
             return
-        # By its file, not as `-m heartbeat...`: whoever looks for the messaging process shall find that one alone.
+        # Run it by file name, so that a search of the process list for `-m heartbeat` finds only the daemon.
         command, environment = module_command("heartbeat")
         output = self._log.children_output()
         mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
@@ -158,7 +163,7 @@ class LastWordsProcess:
 
 
 def _hand_over(connection: socket.socket, plan: LastWordsPlan) -> None:
-    """As a file in memory: it has no largest size, and comes as a whole or not at all."""
+    """Send the plan as a memfd, which has no size limit and arrives atomically."""
     descriptor = os.memfd_create("testament", os.MFD_CLOEXEC)
     with open(descriptor, "wb") as file:
         file.write(msgspec.msgpack.encode(plan))

@@ -1,4 +1,4 @@
-"""heartbeat's log: notes as lines in logfile, debugfile and syslog; a thread writes, so that no disk delays a beat."""
+"""The heartbeat daemon's log. A separate thread writes it, so that a slow disk cannot delay heartbeats."""
 
 import contextlib
 import os
@@ -12,18 +12,18 @@ from ipc.output import open_output
 from ipc.system_log import SystemLog
 
 WAITING_MAX = 10_000
-"""Lines that may wait for the disk; more are counted and left out."""
+"""The maximum number of queued log lines. Further lines are counted and dropped."""
 
 _RANK: dict[Level, int] = {"debug": 0, "info": 1, "notice": 2, "warning": 3, "error": 4, "critical": 5}
 
 
 class Log:
-    """Notes of `notice` and above, from debug level 1 on `info` too, from 2 on everything."""
+    """Writes records of level `notice` and above. Debug level 1 adds `info`, and level 2 adds `debug`."""
 
     def __init__(
         self, node: str, logfile: Path | None, debugfile: Path | None, facility: str | None, children: Path
     ) -> None:
-        """Open the files. `children`: where the children's output goes when there is no logfile. Raises OSError."""
+        """Open the log files. Child processes write to `children` if there is no `logfile`. Raises OSError."""
         self._children = logfile or children
         self._process = f"{node} heartbeat[{os.getpid()}]"
         self._least = _RANK["notice"]
@@ -37,11 +37,11 @@ class Log:
         self._writer.start()
 
     def set_debug(self, level: int) -> None:
-        """How much is shown: ha.cf's `debug`."""
+        """Set the verbosity from the `debug` directive of ha.cf."""
         self._least = _RANK["debug" if level > 1 else "info" if level > 0 else "notice"]
 
     def note(self, note: Note) -> None:
-        """Queue one note; never waits."""
+        """Queue a log record without blocking."""
         shown = _RANK[note.level] >= self._least
         if not shown and self._files[1] is None:
             return
@@ -52,7 +52,7 @@ class Log:
         self._lines.put((note, f"{time} {self._process} {render(note)}\n"))
 
     def reopen(self) -> None:
-        """After the files were renamed (logrotate): write into new ones."""
+        """Reopen the log files after log rotation."""
         for index, path in enumerate(self._paths):
             old = self._files[index]
             if path is not None and old is not None:
@@ -62,15 +62,15 @@ class Log:
 
     @property
     def children(self) -> Path:
-        """The file that children's standard output and error go to."""
+        """The file that receives the standard output and standard error of child processes."""
         return self._children
 
     def children_output(self) -> int:
-        """A new descriptor for a child's standard output and error. Raises OSError."""
+        """Open a descriptor for a child process's standard output and standard error. Raises OSError."""
         return open_output(self._children)
 
     def close(self) -> None:
-        """Write what waits, for at most a second."""
+        """Flush the queued lines, waiting at most one second."""
         self._lines.put(None)
         self._writer.join(1.0)
 
