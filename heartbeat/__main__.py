@@ -49,7 +49,7 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     except (OSError, StateUnreadable) as error:
         return _fail(str(error))
     if lock is None:
-        return _fail(f"heartbeat runs already with the run directory {directories.run}")
+        return _fail(f"another heartbeat daemon is already using the run directory {directories.run}")
     checked = check_files(directories, name)
     if checked.config is None or checked.keys is None:
         for line in checked.lines:
@@ -61,7 +61,7 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     try:
         log = Log(name, logfile_of(config, directories), debugfile, facility, directories.log / "ha-log")
     except OSError as error:
-        return _fail(f"the log can't be written: {error}")
+        return _fail(f"cannot open the log file: {error}")
     log.set_debug(config.debug)
     os.environ.update(agents_log(config, directories, name) | {FACILITY_VARIABLE: facility})
     for line in checked.lines:

@@ -31,7 +31,7 @@ def _make_directories(directories: NodeDirectories) -> int:
         for directory, mode in ((directories.state, 0o750), (directories.run, 0o755)):
             make_directory(directory, mode)
     except OSError as error:
-        sys.stderr.write(f"heartbeat: {error.filename}: cannot be made: {error.strerror}\n")
+        sys.stderr.write(f"heartbeat: cannot create {error.filename}: {error.strerror}\n")
         return NO_PERMISSION if isinstance(error, PermissionError) else FAILED
     return OK
 
@@ -53,9 +53,9 @@ def enable(directories: NodeDirectories, command: list[str]) -> int:
         sys.stderr.write(f"heartbeat: {error.filename}: {error.strerror}\n")
         return NO_PERMISSION
     except (OSError, subprocess.CalledProcessError) as error:
-        sys.stderr.write(f"heartbeat: systemd does not start the arbiter: {error}\n")
+        sys.stderr.write(f"heartbeat: cannot start the arbiter with systemd: {error}\n")
         return FAILED
-    sys.stdout.write(f"The arbiter runs, and does so after each boot: systemctl status {UNIT}\n")
+    sys.stdout.write(f"The arbiter is running and will start at boot. To check it, run 'systemctl status {UNIT}'.\n")
     return OK
 
 

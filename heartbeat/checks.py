@@ -73,7 +73,7 @@ def check_files(
         problems += _check_engine(result.config, path, result.lines.get("engine", 0), directories.state)
         for name, why in _unfit_logs(result.config, directories.log).items():
             logs[name] = str(directories.log / _OWN_LOGS[name])
-            problems.append(Problem("warning", path, result.lines[name], f"{name}: {why}; {logs[name]} is taken"))
+            problems.append(Problem("warning", path, result.lines[name], f"{name}: {why}; using {logs[name]}"))
         problems += _check_secrets(result.config, path)
     lines = tuple(render(problem) for problem in problems)
     if result.config is None or has_errors(problems):
@@ -97,10 +97,10 @@ def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[
     except PermissionError:
         return []  # this user cannot start the node either
     except (OSError, ValueError) as error:
-        return [Problem("error", path, line, f"engine: it is not known which one this node last ran on: {error}")]
+        return [Problem("error", path, line, f"engine: cannot determine the previously used cluster stack: {error}")]
     if last in (None, config.engine):
         return []
-    expected = f"engine {last}; 'crm cluster engine {config.engine}' changes it on all nodes together"
+    expected = f"engine {last}; to switch all nodes together, run 'crm cluster engine {config.engine}'"
     return [Problem("error", path, line, f"engine: this node last ran on {last}", config.engine, expected)]
 
 
@@ -109,7 +109,7 @@ def _check_ipv4(links: Sequence[Link], needing: Sequence[str], path: Path) -> li
     with contextlib.suppress(LinkError):  # name resolution errors are reported when the link is opened
         if needing and links and all(plan.is_ipv6 for plan in planned(links)):
             names = ", ".join(needing)
-            text = f"no IPv4 link is left, and the version on {names} knows no other: it would be cut off"
+            text = f"no IPv4 link is left, which would disconnect {names}: the software there does not support IPv6"
             return [Problem("error", path, 0, text, expected=f"an IPv4 link until the software on {names} is updated")]
     return []
 
@@ -129,7 +129,7 @@ def _unfit_logs(config: HaConfig, made: Path) -> dict[str, str]:
         elif not os.path.isdir(directory := os.path.dirname(value)):
             unfit[name] = f"the directory of {value} does not exist (mkdir -p {directory})"
         elif not os.access(value if os.path.exists(value) else directory, os.W_OK):
-            unfit[name] = f"{value} can't be written"
+            unfit[name] = f"{value} is not writable"
     return unfit
 
 
@@ -146,8 +146,10 @@ def _check_secrets(config: HaConfig, path: Path) -> list[Problem]:
         except OSError:
             continue  # reported when the file is imported
         if is_open:
-            text = f"{kind}: every user can read the parameters of {device} in {holder}, passwords among them"
-            problems.append(Problem("warning", path, line, text, expected=f"a file for root alone: chmod 600 {holder}"))
+            text = f"{kind}: all users can read the parameters of {device} in {holder}, including any password"
+            problems.append(
+                Problem("warning", path, line, text, expected=f"a file that only root can read: chmod 600 {holder}")
+            )
     return problems
 
 
@@ -185,7 +187,7 @@ def _compare_with_members(directories: NodeDirectories, node: str, config: HaCon
     except QueryFailed as error:
         return [Problem("info", path, 0, f"not compared with the other nodes: {error}")]
     members = {name: {setting.name: setting.in_file for setting in trial.settings} for name, trial in trials.items()}
-    expected = "the same on all nodes before any of them is restarted"
+    expected = "the same value on all nodes before any node is restarted"
     found = differences({**members, node: alike_values(config)})
     return [Problem("warning", path, 0, sentence, expected=expected) for _, sentence in found]
 
@@ -196,7 +198,7 @@ def _check_apart(directories: NodeDirectories, named: ForImport) -> tuple[bool, 
         if not path.exists() and not named.stonith and not (directories.cib / "cib.xml").exists():
             return True, ()
     except PermissionError as error:
-        return False, (f"{error.filename}: error: only root and the daemons' user may look there",)
+        return False, (f"{error.filename}: error: permission denied; run this command as root or the daemons' user",)
     command, environment = module_command("crmd.start_check")
     try:
         done = subprocess.run(

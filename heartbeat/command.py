@@ -56,9 +56,9 @@ KEPT_VARIABLES = ("PATH", "LANG", "LC_ALL", "TZ", "HOME", "USER", "LOGNAME", "OC
 
 BASES = {
     "majority": "majority",
-    "two_node": "half of two, kept since both were together",
+    "two_node": "two-node rule",
     "alone": "started alone",
-    "votequorum": "by Corosync's count",
+    "votequorum": "decided by Corosync",
     "none": "no basis",
 }
 
@@ -92,7 +92,7 @@ def main(arguments: list[str] | None = None) -> int:
         _complain(f"heartbeat: permission denied: {refused}")
         return NO_PERMISSION
     except KeyboardInterrupt:
-        _complain("heartbeat: interrupted; what the node was asked to do goes on, and `heartbeat status` shows it")
+        _complain("heartbeat: interrupted; the requested action continues. Run 'heartbeat status' to check it")
         return INTERRUPTED
 
 
@@ -101,8 +101,9 @@ def _names_another_node(options: argparse.Namespace, running: Status | None) -> 
     if running is None or not options.node or running.node.lower() == options.node.lower():
         return False
     _complain(
-        f"heartbeat: --node {options.node}: the node that runs here is {running.node}, and nothing was done; "
-        "`crm cluster start|stop|restart NODE` reaches others"
+        f"heartbeat: --node {options.node}: the local node is {running.node}, so nothing was done; to "
+        "control another node, use 'crm cluster start', 'crm cluster stop' or 'crm cluster restart' "
+        "with its name"
     )
     return True
 
@@ -126,35 +127,56 @@ def _parser() -> argparse.ArgumentParser:
         "after-exit: used by systemd to stop the resources of a node whose processes were all killed"
     )
     parser.add_argument("action", choices=(*actions, "after-exit"), help=text)
-    parser.add_argument("--foreground", action="store_true", help="with start: run in this process")
+    parser.add_argument("--foreground", action="store_true", help="with start: run the daemon in the foreground")
     parser.add_argument(
         "-F",
         "--force",
         action="store_true",
         default=os.environ.get(FORCE_VARIABLE) == "1",
-        help=f"with reload or restart: proceed even if it costs membership, quorum or fencing ({FORCE_VARIABLE}=1)",
+        help="with reload or restart: proceed even if this could disconnect a node, lose quorum or cause "
+        f"fencing (same as {FORCE_VARIABLE}=1)",
     )
-    parser.add_argument("--config", type=Path, metavar="DIR", help="ha.cf, authkeys, haresources (/etc/ha.d)")
-    parser.add_argument("--state", type=Path, metavar="DIR", help="what survives a reboot (/var/lib/pacekeeper)")
-    parser.add_argument("--run", type=Path, metavar="DIR", help="sockets and locks (/run/pacekeeper)")
-    parser.add_argument("--log", type=Path, metavar="DIR", help="log files (/var/log/pacekeeper)")
-    parser.add_argument("--node", metavar="NAME", help="this node's name (uname -n)")
+    parser.add_argument(
+        "--config",
+        type=Path,
+        metavar="DIR",
+        help="directory containing ha.cf, authkeys and haresources (default: /etc/ha.d)",
+    )
+    parser.add_argument(
+        "--state",
+        type=Path,
+        metavar="DIR",
+        help="directory for the CIB and other persistent state (default: /var/lib/pacekeeper)",
+    )
+    parser.add_argument(
+        "--run", type=Path, metavar="DIR", help="directory for sockets and lock files (default: /run/pacekeeper)"
+    )
+    parser.add_argument(
+        "--log", type=Path, metavar="DIR", help="directory for log files (default: /var/log/pacekeeper)"
+    )
+    parser.add_argument("--node", metavar="NAME", help="name of the local node (default: the output of 'uname -n')")
     parser.add_argument(
         "--bind",
         metavar="ADDRESS",
         default=os.environ.get(BIND_VARIABLE),
-        help=f"this node's own address on ucast links, where several nodes share a machine ({BIND_VARIABLE})",
+        help="local address for ucast links or the arbiter, needed if several nodes share a machine "
+        f"(default: ${BIND_VARIABLE})",
     )
-    parser.add_argument("--enable", action="store_true", help="with arbiter: have systemd start it, now and at boot")
     parser.add_argument(
-        "--port", type=_port, metavar="PORT", help="with arbiter: the UDP port of ha.cf's udpport (694)"
+        "--enable", action="store_true", help="with arbiter: install a systemd unit that starts it now and at boot"
+    )
+    parser.add_argument(
+        "--port",
+        type=_port,
+        metavar="PORT",
+        help="with arbiter: UDP port to listen on; must match udpport in the cluster's ha.cf (default: 694)",
     )
     return parser
 
 
 def _port(word: str) -> int:
     if not is_number(word) or not 1 <= int(word) <= 65535:
-        raise argparse.ArgumentTypeError(f"{word!r} is no port: expected a number from 1 to 65535")
+        raise argparse.ArgumentTypeError(f"{word!r} is not a valid port: expected a number from 1 to 65535")
     return int(word)
 
 
@@ -210,7 +232,7 @@ def _write(stream: TextIO | None, text: str) -> None:
         os.dup2(null, stream.fileno())  # discard later output, including the interpreter's final flush
         os.close(null)
         if stream is sys.stdout and not isinstance(error, BrokenPipeError):
-            _complain(f"heartbeat: standard output can't be written: {error.strerror}")
+            _complain(f"heartbeat: cannot write to standard output: {error.strerror}")
 
 
 # start
@@ -219,7 +241,7 @@ def _write(stream: TextIO | None, text: str) -> None:
 def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
     running = _ask(directories)
     if running is not None:
-        _say(f"heartbeat is running already on {running.node} (pid {running.pid})")
+        _say(f"heartbeat is already running on {running.node} (pid {running.pid})")
         return OK
     if not hasattr(os, "pidfd_open"):
         _complain(f"heartbeat: {sys.executable} was built without os.pidfd_open; use the distribution's Python")
@@ -232,7 +254,7 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
         for directory, mode in ((directories.state, 0o750), (directories.run, 0o755), (directories.log, 0o755)):
             make_directory(directory, mode)
     except OSError as error:
-        _complain(f"heartbeat: {error.filename}: cannot be made: {error.strerror}")
+        _complain(f"heartbeat: cannot create {error.filename}: {error.strerror}")
         return NO_PERMISSION if isinstance(error, PermissionError) else FAILED
     if (result := _start_corosync(options, directories)) != OK:
         return result
@@ -324,7 +346,9 @@ def _start_in_background(command: list[str], environment: dict[str, str], direct
             said = daemon.stderr.read().decode(errors="replace").rstrip()
             if said:
                 _complain(said)
-            _complain(f"heartbeat: it ended at once (exit code {code})" + ("" if said else "; its log says why"))
+            _complain(
+                f"heartbeat: the daemon exited during startup (exit code {code})" + ("" if said else "; see its log")
+            )
             return code if code in (FAILED, NOT_CONFIGURED) else FAILED
         running = _ask(directories)
         if running is not None and running.pid == daemon.pid:
@@ -334,7 +358,7 @@ def _start_in_background(command: list[str], environment: dict[str, str], direct
         time.sleep(0.02)
     daemon.kill()
     daemon.communicate()
-    _complain(f"heartbeat: it did not answer within {START_S_MAX:g} s and was killed; see its log")
+    _complain(f"heartbeat: the daemon did not respond within {START_S_MAX:g} s and was killed; see its log")
     return FAILED
 
 
@@ -366,7 +390,7 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts
             _complain(f"heartbeat: the node did not stop within {STOP_S_MAX / 60:g} minutes")
             return FAILED
     if running is not None and not _wait_for_exit(running.pid):
-        _complain(f"heartbeat: process {running.pid} does not end")
+        _complain(f"heartbeat: the daemon (pid {running.pid}) did not exit")
         return FAILED
     if unit is not None and not is_for_systemd:
         # systemd would ignore a start that is requested before it has noticed the exit.
@@ -419,7 +443,7 @@ def _ends_with_machine(directories: NodeDirectories, granted_s: float) -> bool:
         contextlib.suppress(DaemonUnreachable, TimeoutError),
         BlockingConnection(directories.heartbeat_socket, timeout_s=5.0) as connection,
     ):
-        _tell(connection, StopNode("the machine goes down", within_ms))
+        _tell(connection, StopNode("system shutdown", within_ms))
     return True
 
 
@@ -468,7 +492,7 @@ def _wait_for_start(directories: NodeDirectories) -> int:
     by_systemd.wait_while(lambda unit: bool(unit.job))
     running = _ask(directories)
     if running is None:
-        _complain(f"heartbeat: it was not started again: 'systemctl status {by_systemd.UNIT}' says why")
+        _complain(f"heartbeat: the daemon did not restart; run 'systemctl status {by_systemd.UNIT}' for details")
         return FAILED
     _say(f"heartbeat is started on {running.node} (pid {running.pid})")
     return OK
@@ -488,14 +512,14 @@ def _reload(options: argparse.Namespace, directories: NodeDirectories) -> int:
             _tell(connection, TakeFiles(force=options.force))
             taken = _permitted(msgspec.msgpack.decode(connection.receive(), type=FilesTaken | NotPermitted))
     except TimeoutError:
-        _complain(f"heartbeat: it did not answer within {RELOAD_S_MAX:g} s; its log will say what came of it")
+        _complain(f"heartbeat: the daemon did not respond within {RELOAD_S_MAX:g} s; see its log for the result")
         return FAILED
     except DaemonUnreachable:
         if _may_not_ask(directories):
             _complain(f"heartbeat: {directories.heartbeat_socket}: permission denied")
             return NO_PERMISSION
         if _ask(directories) is not None:
-            _complain("heartbeat: the running version can't do that; `heartbeat restart` takes the files")
+            _complain("heartbeat: the running version does not support reload; run 'heartbeat restart' instead")
             return FAILED
         _complain(f"heartbeat is not running on {_node(options)}")
         return NOTHING_TO_RELOAD
@@ -524,15 +548,15 @@ def render_status(status: Status) -> list[str]:
     """Return the lines that `heartbeat status` prints."""
     lines = [f"heartbeat is {status.state} on {status.node} (pid {status.pid}, generation {status.generation})"]
     if status.view is None:
-        lines.append("view: none; this node is not in the cluster (yet)")
+        lines.append("membership: none; this node is not currently a cluster member")
     else:
         # Mark the DC, as `crm cluster status` does. The view's coordinator is irrelevant to users.
         names = [name + (" (coordinator)" if name == status.dc else "") for name in status.view.names]
-        lines.append(f"view {status.view.number}: {', '.join(names)}")
+        lines.append(f"membership {status.view.number}: {', '.join(names)}")
         lines.append(f"quorum: {_describe_quorum(status.quorum)}")
     for link in status.links:
         lines += [_describe_link(link), *_describe_narrow(link)]
-    lines += [f"refuses what {each.address} sends: {each.reason}" for each in status.refused]
+    lines += [f"rejecting packets from {each.address}: {each.reason}" for each in status.refused]
     lines += [f"{name}: {state}" for name, state in status.processes]
     return lines
 
@@ -540,7 +564,7 @@ def render_status(status: Status) -> list[str]:
 def _describe_link(link: LinkStatus) -> str:
     if link.name.startswith("ping "):
         return f"{link.name}: {'answers' if link.peers_heard else 'no answer'}"
-    return f"link {link.name}: hears {', '.join(link.peers_heard) or 'nobody'}"
+    return f"link {link.name}: receiving from {', '.join(link.peers_heard) or 'no peers'}"
 
 
 def _describe_narrow(link: LinkStatus) -> list[str]:
@@ -548,8 +572,8 @@ def _describe_narrow(link: LinkStatus) -> list[str]:
     for path in link.narrow:
         peers.setdefault((path.lost, path.passes), []).append(path.peer)
     return [
-        f"link {link.name}: packets of {lost} bytes do not get through to or from {', '.join(names)}, "
-        f"those of {passes} do"
+        f"link {link.name}: MTU problem on the path to or from {', '.join(names)}: packets of {lost} "
+        f"bytes are dropped, but packets of {passes} bytes arrive"
         for (lost, passes), names in peers.items()
     ]
 

@@ -66,7 +66,7 @@ def differences(values: Mapping[str, Mapping[str, str]]) -> Iterator[tuple[str, 
             odd = [node for _, nodes in others for node in nodes]
             told = ", ".join(value for value, _ in others)
             has = "has" if len(odd) == 1 else "have"
-            yield name, f"{_listed(odd)} {has} another {name} than {_listed(most)} ({told}, not {usual})"
+            yield name, f"{_listed(odd)} {has} a different {name} setting from {_listed(most)} ({told}, not {usual})"
 
 
 def _listed(nodes: list[str]) -> str:

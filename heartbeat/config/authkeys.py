@@ -22,8 +22,7 @@ SECRET_BYTES_ADVISED = 16
 """The recommended minimum length. aes256-gcm derives its keys from the secret, so the secret must not be guessable."""
 
 _WEAK: dict[Method, str] = {
-    "crc": "crc PROTECTS AGAINST NOTHING but damaged packets: anybody on the network can command this cluster; "
-    "use sha256 or aes256-gcm",
+    "crc": "crc provides NO AUTHENTICATION: anyone on the network can control this cluster; use sha256 or aes256-gcm",
     "md5": "md5 is BROKEN AND DEPRECATED as a digest; use sha256 or aes256-gcm",
 }
 
@@ -128,28 +127,30 @@ class _Parser:
             self._key(number, first, words[1:])
         else:
             # Do not quote the word. It may be a secret whose key number is missing.
-            self.report("error", number, "the line is not understood", expected="`auth N` or `N METHOD KEY`")
+            self.report("error", number, "syntax error", expected="`auth N` or `N METHOD KEY`")
 
     def _auth(self, number: int, words: list[str]) -> None:
         words = words[:1] if words[1:2] and words[1].startswith("#") else words
         if self.auth_line:
-            self.report("error", number, f"auth is given before, in line {self.auth_line}", expected="one auth line")
+            self.report(
+                "error", number, f"duplicate auth line (first on line {self.auth_line})", expected="one auth line"
+            )
             return
         self.auth_line = number
         if len(words) != 1 or not _is_key_id(words[0]):
             expected = f"auth N, with the number of a key from 1 to {KEY_ID_MAX}"
-            self.report("error", number, "auth: wrong value", " ".join(words), expected)
+            self.report("error", number, "auth: invalid value", " ".join(words), expected)
             return
         self.auth = int(words[0])
 
     def _key(self, number: int, first: str, words: list[bytes]) -> None:
         if not _is_key_id(first):
-            self.report("error", number, "wrong key number", first, f"a number from 1 to {KEY_ID_MAX}")
+            self.report("error", number, "invalid key number", first, f"a number from 1 to {KEY_ID_MAX}")
             return
         key_id = int(first)
         if key_id in self.lines:
-            text = f"key {key_id} is given before, in line {self.lines[key_id]}"
-            self.report("error", number, text, expected="each number once")
+            text = f"key {key_id} is already defined on line {self.lines[key_id]}"
+            self.report("error", number, text, expected="unique key numbers")
             return
         self.lines[key_id] = number
         method = words[0].decode("utf-8", errors="replace").lower() if words else ""
@@ -165,14 +166,19 @@ class _Parser:
             words = words[:1]
         if method == "crc":
             if words and not words[0].startswith(b"#"):
-                self.report("warning", number, f"key {key_id}: crc uses no key; what follows is ignored")
+                self.report("warning", number, f"key {key_id}: crc uses no key; the rest of the line is ignored")
             words = [b""]
         if not words or words[0].startswith(b"#"):
-            self.report("error", number, f"key {key_id}: no key", expected=f"{key_id} {method} KEY, the key one word")
+            self.report(
+                "error",
+                number,
+                f"key {key_id}: the secret is missing",
+                expected=f"{key_id} {method} KEY, with no spaces in KEY",
+            )
             return
         if len(words) > 1:
-            text = f"key {key_id}: the key is its first word, as for the classic program; what follows is ignored"
-            self.report("warning", number, text, expected=f"{key_id} {method} KEY, the key one word")
+            text = f"key {key_id}: only the first word is used as the secret, as in classic Heartbeat"
+            self.report("warning", number, text, expected=f"{key_id} {method} KEY, with no spaces in KEY")
         if method in _WEAK:
             self.report("warning", number, f"key {key_id}: {_WEAK[method]}")
         elif method == "aes256-gcm" and len(words[0]) < SECRET_BYTES_ADVISED:
@@ -186,7 +192,7 @@ class _Parser:
             self.report("error", 0, "no auth line", expected="`auth N`, naming the key to use")
         elif self.auth and self.auth not in self.lines:
             expected = f"a line `{self.auth} METHOD KEY`"
-            self.report("error", self.auth_line, "auth: there is no key of this number", str(self.auth), expected)
+            self.report("error", self.auth_line, "auth: undefined key number", str(self.auth), expected)
 
     def keys(self) -> AuthKeys:
         return AuthKeys(self.found[self.auth], dict(sorted(self.found.items())))

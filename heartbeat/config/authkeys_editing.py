@@ -16,7 +16,7 @@ def with_key(data: bytes, keys: AuthKeys, number: int, secret: bytes) -> bytes:
     if known is not None:
         if known.method == METHOD and known.secret == secret:
             return data
-        raise CannotChange(f"key {number} is another one here")
+        raise CannotChange(f"a different key with number {number} already exists on this node")
     lines = data.splitlines(keepends=True)
     last = max(index for index, line in enumerate(lines) if _number(line) is not None)
     end = b"\r\n" if lines[last].endswith(b"\r\n") else b"\n"
@@ -29,7 +29,7 @@ def with_key(data: bytes, keys: AuthKeys, number: int, secret: bytes) -> bytes:
 def sealing_with(data: bytes, keys: AuthKeys, number: int) -> bytes:
     """Return the file content with key `number` as the active key. Raises CannotChange."""
     if number not in keys.keys:
-        raise CannotChange(f"there is no key {number} here")
+        raise CannotChange(f"key {number} does not exist on this node")
     if number == keys.active.number:
         return data
     lines = data.splitlines(keepends=True)
@@ -41,7 +41,7 @@ def sealing_with(data: bytes, keys: AuthKeys, number: int) -> bytes:
 def without_others(data: bytes, keys: AuthKeys, but: int) -> bytes:
     """Return the file content with all keys removed except `but`, which must be active. Raises CannotChange."""
     if but != keys.active.number:
-        raise CannotChange(f"key {keys.active.number} is sealed with here, not {but}")
+        raise CannotChange(f"the active key on this node is {keys.active.number}, not {but}")
     return b"".join(line for line in data.splitlines(keepends=True) if _number(line) in (None, but))
 
 

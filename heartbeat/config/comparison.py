@@ -45,7 +45,7 @@ def compare_config(running: HaConfig, file: HaConfig, *, times: bool = False) ->
     if running.remote_commands != file.remote_commands:
         changes.append(f"remote-commands: {_value(file, 'remote_commands')}")
     later = [
-        f"{_DASHED.get(name, name)}: {_value(file, name)}, until then {_value(running, name)}"
+        f"{_DASHED.get(name, name)}: {_value(file, name)} (currently {_value(running, name)})"
         for name in HaConfig.__dataclass_fields__
         if name not in _AT_ONCE | _FIRST_IMPORT | _STARTS and getattr(running, name) != getattr(file, name)
     ]
@@ -61,7 +61,7 @@ def compare_keys(running: AuthKeys, file: AuthKeys) -> tuple[str, ...]:
         if old != new:
             changes.append(f"key {number}: {'added' if old is None else 'removed' if new is None else 'changed'}")
     if running.active.number != file.active.number:
-        changes.append(f"auth: {file.active.number}, before {running.active.number}")
+        changes.append(f"auth: {file.active.number} (was {running.active.number})")
     return tuple(changes)
 
 
@@ -83,6 +83,6 @@ def _value(config: HaConfig, name: str) -> str:
 def worded(answer: FilesTaken) -> tuple[str, ...]:
     """Return the lines that describe the result of a reload to the user."""
     if not answer.ok:
-        return (*answer.problems, "nothing was changed: the node goes on as it was")
-    later = tuple(f"counts from the next start of this node: {text}" for text in answer.later)
+        return (*answer.problems, "nothing was changed: the node keeps its previous configuration")
+    later = tuple(f"takes effect when this node restarts: {text}" for text in answer.later)
     return (*answer.problems, *(answer.changes or ("nothing in ha.cf and authkeys has changed",)), *later)

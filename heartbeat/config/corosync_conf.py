@@ -92,14 +92,14 @@ def readable(text: str) -> str:
 def parse(text: str) -> Section:
     """Parse corosync.conf and return the root section. Raises BadConf."""
     if len(text) > BYTES_MAX:
-        raise BadConf(f"it is longer than {BYTES_MAX >> 20} MiB")
+        raise BadConf(f"the file is larger than {BYTES_MAX >> 20} MiB")
     if "\0" in text:
-        raise BadConf("it is no text that Corosync reads: save it as UTF-8", text.count("\n", 0, text.index("\0")) + 1)
+        raise BadConf("the file contains a NUL byte; save it as UTF-8", text.count("\n", 0, text.index("\0")) + 1)
     within, lines = [Section("", 0)], _lines(text.removeprefix(_MARK_OF_EDITORS))
     for number, line in enumerate(lines, 1):
         words = line.strip(_BLANKS)
         if "\r" in words and len(lines) == 1:
-            raise BadConf("its lines end with a carriage return alone, and Corosync reads them as one", number)
+            raise BadConf("Corosync cannot read CR line endings; save the file with LF line endings", number)
         if not words or words.startswith("#"):
             continue
         if "{" in words:
@@ -110,11 +110,11 @@ def parse(text: str) -> Section:
         elif words != "}":
             raise BadConf(f"'{words[:80]}': expected 'NAME: VALUE', 'SECTION {{' or '}}'", number)
         elif len(within) == 1:
-            raise BadConf("'}' without a section that it ends", number)
+            raise BadConf("unmatched '}'", number)
         else:
             within.pop().end = number
     if len(within) > 1:
-        raise BadConf(f"the section '{within[-1].name}' has no end: expected '}}'", within[-1].line)
+        raise BadConf(f"the section '{within[-1].name}' is not closed: expected '}}'", within[-1].line)
     within[0].end = len(lines) + 1
     return within[0]
 
@@ -125,7 +125,7 @@ def _opened(words: str, number: int, within: list[Section]) -> Section:
     if rest or not section.name:
         raise BadConf(f"'{words[:80]}': expected 'SECTION {{' on a line of its own", number)
     if len(within) > DEPTH_MAX:
-        raise BadConf(f"the section '{section.name}' is inside of {DEPTH_MAX} others", number)
+        raise BadConf(f"the section '{section.name}' is nested more than {DEPTH_MAX} levels deep", number)
     within[-1].sections.append(section)
     return section
 
@@ -150,18 +150,18 @@ def with_value(text: str, path: str, value: str, index: int | None = None) -> st
     `index` selects one of several repeated sections, such as nodes. Raises BadConf.
     """
     if not all(map(_NAME.fullmatch, path.split("."))) or "." not in path:
-        raise BadConf(f"'{path}' is no path: expected sections and a name with dots between them, as totem.token")
+        raise BadConf(f"'{path}' is not a valid path: expected SECTION.NAME, such as totem.token")
     place, _, key = path.rpartition(".")
     root = parse(text)
     sections = root.below(place)
     if index is not None and not 0 <= index < len(sections):
-        raise BadConf(f"there is no section {place} number {index}: there are {len(sections)}, counted from 0")
+        raise BadConf(f"there is no {place} section with index {index}: the file has {len(sections)}, numbered from 0")
     if index is not None:
         return with_entry(text, sections[index], key, value)
     if not sections:
         return with_value(_with_place(text, place), path, value)
     if len(sections) > 1 and REPEATED & set(place.split(".")):
-        raise BadConf(f"there are {len(sections)} sections {place}: say behind the value which one, counted from 0")
+        raise BadConf(f"there are {len(sections)} {place} sections: add an index after the value, starting from 0")
     return with_entry(text, next((each for each in reversed(sections) if each.all(key)), sections[-1]), key, value)
 
 
@@ -215,9 +215,9 @@ def without_section(text: str, section: Section) -> str:
 def _said(key: str, value: str) -> str:
     line = f"{key}: {value}"
     if not value.strip() or not value.isprintable() or "{" in value:
-        raise BadConf(f"{value[:80]!r} can't be the value of {key}: expected one line of text without '{{'")
+        raise BadConf(f"invalid value {value[:80]!r} for {key}: expected one line of text without '{{'")
     if len(encoded(line)) > LINE_BYTES_MAX - 4 * DEPTH_MAX:
-        raise BadConf(f"the value of {key} is longer than a line that Corosync reads")
+        raise BadConf(f"the value of {key} exceeds Corosync's maximum line length")
     return line
 
 

@@ -32,7 +32,7 @@ def kept_engine(state: Path) -> Engine:
     for engine in ENGINES:
         if word == engine:
             return engine
-    raise ValueError(f"{path}: {word!r} is no engine; expected {' or '.join(ENGINES)}, as on the other nodes")
+    raise ValueError(f"{path}: unknown cluster stack {word!r}; expected {' or '.join(ENGINES)}, as on the other nodes")
 
 
 def keep_engine(state: Path, engine: Engine) -> None:

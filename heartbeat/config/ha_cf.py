@@ -159,7 +159,9 @@ class _Parser:
         if not words:
             return
         if not all(is_plain(word) for word in words):
-            self.report("error", number, "a word is no plain text", expected="printable characters in UTF-8")
+            self.report(
+                "error", number, "the line contains an invalid character", expected="printable characters in UTF-8"
+            )
             return
         name = words[0].lower().replace("-", "_")
         directive = DIRECTIVES.get(name)
@@ -167,7 +169,7 @@ class _Parser:
             self._not_understood(number, words, name)
             return
         if directive.once and name in self.draft.seen:
-            text = f"{words[0]} is given again (first in line {self.draft.seen[name]}); the last one counts"
+            text = f"{words[0]} is already set on line {self.draft.seen[name]}; the last value is used"
             self.report("warning", number, text)
         self.draft.seen[name] = number
         if directive.has_commas:
@@ -184,7 +186,7 @@ class _Parser:
         except BadValue as error:
             self.draft.failed.add(name)
             column = line.find(error.value, line.find(words[0]) + len(words[0])) + 1
-            self.report("error", number, f"{words[0]}: wrong value", error.value, error.expected, column)
+            self.report("error", number, f"{words[0]}: invalid value", error.value, error.expected, column)
 
     def _words(self, number: int, line: str) -> list[str]:
         """Split a line into words, dropping any comment. Warn about a comment that begins with a row of dashes."""
@@ -199,7 +201,7 @@ class _Parser:
             if comment:
                 if value:
                     text = f"{words[0]}: a comment begins in the middle of a word; the word ends there"
-                    self.report("warning", number, text, expected="a blank before #")
+                    self.report("warning", number, text, expected="a space before #")
                 break
         text = " ".join(words)
         annotation = _ANNOTATION.search(text)
@@ -208,7 +210,7 @@ class _Parser:
         kept = text[: annotation.start()].split()
         if not kept:
             return words
-        self.report("warning", number, f"{kept[0]}: ignored what follows the value", annotation[0])
+        self.report("warning", number, f"{kept[0]}: ignoring the text after the value", annotation[0])
         return kept
 
     def _not_understood(self, number: int, words: list[str], name: str) -> None:
@@ -234,7 +236,7 @@ class _Parser:
         self._check_links()
         self._check_times()
         if "auto_failback" not in self.draft.seen:
-            self.report("warning", 0, "auto_failback is not given; legacy is assumed, which acts as on")
+            self.report("warning", 0, "auto_failback is not set; using 'legacy', which is the same as 'on'")
 
     def _check_for_corosync(self) -> None:
         """Report and discard the node, link, timeout and quorum directives that corosync.conf replaces."""
@@ -243,8 +245,8 @@ class _Parser:
             if name in OF_THE_RING:
                 self.report("info", line, f"{name} has no effect with engine corosync: {OF_THE_RING[name]}")
             elif name in OF_VOTEQUORUM:
-                expected = f"instead of this line {OF_VOTEQUORUM[name]}"
-                self.report("error", line, f"{name}: does not exist with engine corosync", expected=expected)
+                expected = f"{OF_VOTEQUORUM[name]} instead of this line"
+                self.report("error", line, f"{name}: not supported with engine corosync", expected=expected)
         draft.nodes, draft.links = [], []
         draft.durations = {name: value for name, value in draft.durations.items() if name not in OF_THE_RING}
 
@@ -261,7 +263,7 @@ class _Parser:
             else each
             for each in draft.stonith
         ]
-        text = "the names of the nodes are taken in small letters, as `uname -n` prints this machine's"
+        text = "node names are converted to lower case to match the output of `uname -n` on this machine"
         self.report("info", draft.seen["node"], text)
 
     def _check_nodes(self, local_node: str) -> None:
@@ -269,8 +271,8 @@ class _Parser:
         first: dict[str, int] = {}
         for name, line in draft.nodes:
             if name in first:
-                expected = "each node once"
-                self.report("error", line, f"node: given before, in line {first[name]}", name, expected)
+                expected = "unique node names"
+                self.report("error", line, f"node: already listed on line {first[name]}", name, expected)
             first.setdefault(name, line)
         self._check_cases(first)
         self._check_arbiter(first)
@@ -286,7 +288,7 @@ class _Parser:
                 )
         elif local_node not in first:
             listed = ", ".join(first)
-            expected = f"a node directive with the name that `uname -n` prints here; listed are {listed}"
+            expected = f"a node directive with this machine's `uname -n` name; the listed nodes are {listed}"
             self.report("error", draft.seen["node"], "node: this machine is not among the nodes", local_node, expected)
 
     def _check_arbiter(self, first: Mapping[str, int]) -> None:
@@ -295,11 +297,11 @@ class _Parser:
             return
         line = self.draft.seen["arbiter"]
         if arbiter.name in first:
-            expected = "a third machine, which is no node of this cluster"
-            self.report("error", line, "arbiter: is a node of this cluster", arbiter.name, expected)
+            expected = "a third machine that is not a cluster node"
+            self.report("error", line, "arbiter: must not be a cluster node", arbiter.name, expected)
         elif len(first) != 2:
             self.report(
-                "warning", line, f"arbiter has no effect: it decides between two nodes, and {len(first)} are listed"
+                "warning", line, f"arbiter has no effect: it requires exactly two nodes, but ha.cf lists {len(first)}"
             )
 
     def _check_cases(self, first: Mapping[str, int]) -> None:
@@ -308,8 +310,8 @@ class _Parser:
         for name, line in first.items():
             other = folded.setdefault(name.lower(), name)
             if other != name:
-                expected = f"each node once; {other} is in line {first[other]}"
-                self.report("error", line, "node: differs from another only in upper and lower case", name, expected)
+                expected = f"unique node names; {other} is on line {first[other]}"
+                self.report("error", line, "node: differs from another node name only in case", name, expected)
 
     def _check_links(self) -> None:
         draft = self.draft
@@ -319,7 +321,7 @@ class _Parser:
         seen: dict[Link, int] = {}
         for link, line in draft.links:
             if link in seen:
-                self.report("warning", line, f"{describe(link)} is given before, in line {seen[link]}")
+                self.report("warning", line, f"{describe(link)} is already defined on line {seen[link]}")
             seen.setdefault(link, line)
         after = draft.seen.get("udpport")
         port = draft.numbers.get("udpport")
@@ -329,7 +331,7 @@ class _Parser:
             if after and line < after and not isinstance(link, Mcast) and link.port != port
         ]
         if early:
-            text = f"udpport comes after the link in line {early[0]}, which keeps the port known until there"
+            text = f"udpport does not apply to the earlier link on line {early[0]}; move udpport above that line"
             self.report("warning", after or 0, text)
 
     def _check_times(self) -> None:
@@ -345,7 +347,10 @@ class _Parser:
             expected = f"between keepalive ({keepalive}ms) and deadtime ({deadtime}ms)"
             self.report("warning", self._line("warntime"), text, f"{given}ms", expected)
         elif deadtime < 3 * keepalive:
-            text = f"deadtime ({deadtime}ms) is less than three times keepalive: two lost packets mean death"
+            text = (
+                f"deadtime ({deadtime}ms) is less than three times keepalive: two dropped packets can cause "
+                "a node to be declared lost"
+            )
             self.report("warning", self._line("deadtime", "keepalive"), text)
         if initdead < deadtime:
             expected = f"at least deadtime, which is {deadtime}ms"

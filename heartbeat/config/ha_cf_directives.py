@@ -109,13 +109,13 @@ def _udp(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
         return [f"udp: the line is ignored because of '{error.value}'; expected {error.expected}"]
     draft.links += [(link, line) for link in links]
     draft.dispensable.update(links)
-    return ["udp is the former name of bcast, and is taken for that"]
+    return ["udp is an obsolete name and is treated as bcast"]
 
 
 def _mcast_of(words: list[str]) -> Mcast:
     _, device, group, port, ttl, loop = words
     if loop not in ("0", "1"):
-        raise BadValue(loop, "0 or 1 (whether this machine hears its own packets)")
+        raise BadValue(loop, "0 or 1 (whether this machine receives its own packets)")
     return Mcast(
         values.device(device),
         values.multicast_group(group),
@@ -168,14 +168,14 @@ def _mcast6_of(words: list[str]) -> Mcast:
         raise BadValue(" ".join(words[1:]), DIRECTIVES["mcast6"].form)
     link = _mcast_of(words)
     if not is_ipv6(link.group):
-        raise BadValue(link.group, "a multicast address of IPv6 such as ff12::694")
+        raise BadValue(link.group, "an IPv6 multicast address such as ff12::694")
     return link
 
 
 def _auto_failback(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     if words[1].lower() == "legacy":
         draft.auto_failback = "legacy"
-        return ["auto_failback legacy acts as on: all nodes of this cluster know the directive"]
+        return ["'auto_failback legacy' is treated as 'auto_failback on'"]
     try:
         draft.auto_failback = "on" if values.boolean(words[1]) else "off"
     except BadValue as error:
@@ -195,8 +195,8 @@ def _ping_group(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
         try:
             draft.ping.append(values.host_anywhere(word))
         except BadValue as error:
-            warnings.append(f"ping_group: {error.value} is not asked; expected {error.expected}")
-    return warnings or ([] if words[2:] else ["ping_group: names no address; expected ping_group NAME ADDRESS..."])
+            warnings.append(f"ping_group: ignoring {error.value}; expected {error.expected}")
+    return warnings or ([] if words[2:] else ["ping_group: no address given; expected ping_group NAME ADDRESS..."])
 
 
 def _arbiter(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
@@ -210,7 +210,7 @@ def _wait_for_all(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     try:
         draft.wait_for_all = draft.waits_as_two or values.boolean(words[1])
     except BadValue as error:
-        raise BadValue(error.value, "on, off, or two: on while there are no more than two nodes") from None
+        raise BadValue(error.value, "'on', 'off' or 'two' (on if the cluster has at most two nodes)") from None
     return []
 
 
@@ -286,11 +286,12 @@ DIRECTIVES: dict[str, Directive] = {
 """The supported directives. `arbiter`, `wait_for_all` and the last five do not exist in classic Heartbeat."""
 
 OF_THE_RING: dict[str, str] = {
-    "node": "the nodes are those of nodelist in corosync.conf",
+    "node": "the nodelist section of corosync.conf defines the nodes",
     **dict.fromkeys(
-        ("bcast", "udp", "mcast", "ucast", "mcast6", "ucast6"), "the links are ring0_addr... in corosync.conf"
+        ("bcast", "udp", "mcast", "ucast", "mcast6", "ucast6"),
+        "the ringX_addr entries in corosync.conf define the links",
     ),
-    **dict.fromkeys(("keepalive", "warntime", "deadtime"), "the times are token and consensus in corosync.conf"),
+    **dict.fromkeys(("keepalive", "warntime", "deadtime"), "token and consensus in corosync.conf set the timeouts"),
 }
 """Directives that are ignored with `engine corosync`, with the reason. They may remain, to allow switching back."""
 
@@ -298,7 +299,7 @@ OF_VOTEQUORUM: dict[str, str] = {
     "arbiter": "a quorum device in corosync.conf (corosync-qdevice(8))",
     "ping": "a quorum device with heuristics in corosync.conf (corosync-qdevice(8))",
     "ping_group": "a quorum device with heuristics in corosync.conf (corosync-qdevice(8))",
-    "wait_for_all": "wait_for_all in the section quorum of corosync.conf (votequorum(5))",
+    "wait_for_all": "wait_for_all in the quorum section of corosync.conf (votequorum(5))",
 }
 """Directives that are rejected with `engine corosync`, with their replacements.
 
@@ -308,46 +309,46 @@ Ignoring them would suggest a protection that does not exist.
 ACCEPTED: dict[str, str] = {
     "crm": "the controller is always started",
     "pacemaker": "the controller is always started",
-    "crm_daemon_dir": "the daemons come with this installation",
-    "crmd_spawns_pengine": "the controller starts the policy engine itself",
+    "crm_daemon_dir": "Pacekeeper always uses its own daemons",
+    "crmd_spawns_pengine": "the controller always starts the scheduler",
 }
 """Classic directives that request behaviour which is always enabled."""
 
-_OTHER_WIRE = "the wire protocol is not that of the classic program"
-_OTHER_LOG = "messages go to logfile, debugfile and logfacility"
-_NO_CLIENTS = "the classic client API does not exist here; access is by user and by group haclient"
+_OTHER_WIRE = "Pacekeeper does not use classic Heartbeat's wire protocol"
+_OTHER_LOG = "configure logging with logfile, debugfile and logfacility"
+_NO_CLIENTS = "the classic client API is not available; access is controlled by user and by the haclient group"
 
 UNSUPPORTED: dict[str, str] = {
-    "serial": "links are bcast, mcast and ucast; serial lines do not exist here",
-    "baud": "serial lines do not exist here",
+    "serial": "serial links are not available; use bcast, mcast or ucast",
+    "baud": "serial links are not available",
     "hopfudge": "packets are not forwarded from node to node",
     "compression": "messages are not compressed",
     "compression_threshold": "messages are not compressed",
     "traditional_compression": "messages are not compressed",
     "msgfmt": _OTHER_WIRE,
     "max_rexmit_delay": _OTHER_WIRE,
-    "uuidfrom": "a node is known by its name",
-    "autojoin": "nodes are listed with node",
-    "cluster": "clusters are told apart by authkeys, group and port",
-    "respawn": "processes are resources of the cluster; ipfail is replaced by ping resources",
+    "uuidfrom": "nodes are identified by name",
+    "autojoin": "list every node in a node directive",
+    "cluster": "clusters are distinguished by authkeys, multicast group and port",
+    "respawn": "configure the process as a cluster resource, and replace ipfail with a ping resource",
     "hbaping": "fibre channel reachability is not measured",
-    "deadping": "an address of ping is silent after deadtime",
-    "quorum_server": "the directive arbiter names a third machine that decides between two nodes",
+    "deadping": "a ping address is considered unreachable after deadtime",
+    "quorum_server": "use the arbiter directive to add a tiebreaker to a two-node cluster",
     "apiauth": _NO_CLIENTS,
     "use_apphbd": _NO_CLIENTS,
-    "hbgenmethod": "generations are kept on disk",
+    "hbgenmethod": "generation numbers are always stored on disk",
     "use_logd": _OTHER_LOG,
     "conn_logd_time": _OTHER_LOG,
     "syslogmsgfmt": _OTHER_LOG,
-    "log_badpack": "bad packets are always counted, and told at a bounded rate",
-    "coredumps": "the system's setting counts",
-    "coreroot": "the system's setting counts",
+    "log_badpack": "bad packets are always counted and logged, with a rate limit",
+    "coredumps": "the system's core dump settings apply",
+    "coreroot": "the system's core dump settings apply",
     "nice_failback": "it was replaced by auto_failback",
-    "env": "children get a fixed environment",
+    "env": "child processes get a fixed environment",
     "memreserve": "memory is locked where the system allows it",
-    "record_config_changes": "changes are in the log",
-    "record_pengine_inputs": "policy engine inputs are always kept",
-    "enable_config_writes": "whether configuration may be written follows from quorum",
-    "release2": "it is a leftover of version 2",
+    "record_config_changes": "configuration changes are always logged",
+    "record_pengine_inputs": "scheduler inputs are always saved",
+    "enable_config_writes": "quorum determines whether the configuration can be changed",
+    "release2": "it is an obsolete directive of Heartbeat 2",
 }
 """Classic Heartbeat directives that are ignored with a warning, with the reason."""

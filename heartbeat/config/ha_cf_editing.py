@@ -71,7 +71,7 @@ def with_node(text: str, node: str, addresses: Iterable[tuple[str, str]]) -> str
     lines = _lines(text)
     named = [index for index, line in enumerate(lines) if _words(line)[0] == "node"]
     if not named:
-        raise CannotChange("there is no node line to put another one behind")
+        raise CannotChange("cannot add the node because the file has no node line")
     if not any(_is_named(node, _words(lines[index])[1:]) for index in named):
         _insert(lines, named[-1], f"node {node}")
     for device, address in addresses:
@@ -86,7 +86,7 @@ def with_moved_address(text: str, old: str, new: str) -> str:
     if plain(old) not in found.values() and plain(new) not in found.values():
         raise CannotChange(f"no ucast line has the address {old}")
     if parsed(old) is not None and parsed(new) is not None and is_ipv6(old) != is_ipv6(new):
-        raise CannotChange(f"{old} and {new} are not on one link; expected two IPv4 or two IPv6 addresses")
+        raise CannotChange(f"{old} and {new} have different address families; expected two IPv4 or two IPv6 addresses")
     for index, address in found.items():
         if address == plain(old):
             lines[index] = _with_address(lines[index], plain(new))
@@ -135,7 +135,7 @@ def _add_address(lines: list[str], device: str, address: str) -> None:
     if not places and is_ipv6(address):
         places = [index for index in ports if parsed(_address(lines[index])) is None]
     if not places:
-        raise CannotChange(f"{device} has no ucast line of the family of {address}; expected one, as on the others")
+        raise CannotChange(f"cannot add {address}: {device} has no ucast line with the same address family")
     last = {ports[index]: index for index in places}
     has = {ports[index] for index in places if _address(lines[index]) == plain(address)}
     for place in sorted((index for port, index in last.items() if port not in has), reverse=True):

@@ -92,18 +92,18 @@ def host(word: str) -> str:
             raise BadValue(word, "an IPv4 address such as 10.0.0.2, an IPv6 address such as fd00::2, or a host name")
         return word
     if isinstance(address, IPv6Address) and address.ipv4_mapped:
-        raise BadValue(word, f"an IPv4 address as such: {address.ipv4_mapped}")
+        raise BadValue(word, f"the plain IPv4 address {address.ipv4_mapped}")
     # Reserved IPv6 addresses are allowed, because they include the NAT64 prefix (RFC 6052).
     if address.is_multicast or address.is_unspecified or (address.version == 4 and address.is_reserved):
-        raise BadValue(word, f"the IPv{address.version} address of one host")
+        raise BadValue(word, f"an IPv{address.version} unicast address")
     if "%" not in word:
         return str(address)
     if not is_link_local(word):
-        raise BadValue(word, f"{address}: only a link-local address (fe80::…) has an interface behind it")
+        raise BadValue(word, f"{address}: only a link-local address (fe80::…) can have an interface suffix")
     try:
         return on_device(str(address), device(zone_of(word)))
     except BadValue as error:
-        raise BadValue(word, f"behind % {error.expected}") from None
+        raise BadValue(word, f"'%' followed by {error.expected}") from None
 
 
 def host_anywhere(word: str) -> str:
@@ -126,9 +126,13 @@ def multicast_group(word: str) -> str:
     """Parse a multicast address whose scope extends beyond the local machine. Raises BadValue."""
     address = None if "%" in word else parsed(word)
     if address is None or not address.is_multicast:
-        raise BadValue(word, "a multicast address from 224.0.0.0 to 239.255.255.255, or of IPv6 such as ff12::694")
+        raise BadValue(
+            word, "a multicast address from 224.0.0.0 to 239.255.255.255, or an IPv6 group such as ff12::694"
+        )
     if isinstance(address, IPv6Address) and address.packed[1] & 0x0F < 2:
-        raise BadValue(word, "a group whose scope, the fourth digit, is the link (2) or wider, such as ff12::694")
+        raise BadValue(
+            word, "a multicast group with link-local or wider scope (fourth digit at least 2), such as ff12::694"
+        )
     return str(address)
 
 

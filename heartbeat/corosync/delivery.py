@@ -167,7 +167,7 @@ class GroupDelivery:
             return []
         inbox.held_bytes += len(carried.payload)
         if inbox.held_bytes > 2 * self._message_max:
-            return self._break(sender, f"more than {2 * self._message_max} bytes of it wait here")
+            return self._break(sender, f"more than {2 * self._message_max} bytes of its messages await delivery")
         if carried.more or inbox.pieces:
             inbox.pieces += carried.payload
             if carried.more:
@@ -216,8 +216,8 @@ class GroupDelivery:
         for sender in [sender for sender, at in due.items() if at <= now]:
             for link in [link for link, peer in self._links.items() if peer == sender]:
                 effects += self.stream(PeerLinkDown(sender, link), now)
-                effects.append(CloseLink(sender, link, "a message that was announced does not come"))
-            effects += self._break(sender, "a long message of it does not come by its stream")
+                effects.append(CloseLink(sender, link, "an announced message did not arrive"))
+            effects += self._break(sender, "a large message did not arrive over its TCP stream")
         later = [at for at in due.values() if at > now]
         return [*effects, SetTimer(STREAM_TIMER, Milliseconds(min(later)))] if later else effects
 

@@ -83,7 +83,7 @@ class _Worker(ABC):
             with self._rung:
                 self._work()
         except CorosyncError as error:
-            reason = "its connection is gone" if isinstance(error, NotRunning) else str(error)
+            reason = "connection lost" if isinstance(error, NotRunning) else str(error)
             self._hand(partial(self._owner.lost, reason))
         except Exception as mistake:
             self._hand(partial(_raise, mistake))

@@ -53,11 +53,11 @@ class StreamHandshake:
         if self._expected is not None and peer.name != self._expected:
             raise HandshakeFailed(f"{peer.name} answered where {self._expected} was expected")
         if peer.name == self._me.name:
-            raise HandshakeFailed("a node of our own name is at the other end")
+            raise HandshakeFailed("the peer has the same name as this node")
         if self.key is None:
             self.key = self._keys.keys.get(number)
         if self.key is None:
-            raise HandshakeFailed(f"it uses key {number}, which is not in authkeys")
+            raise HandshakeFailed(f"the peer uses key {number}, which is not in authkeys")
         connector, acceptor = (self.hello, data) if self._expected is not None else (data, self.hello)
         both = connector + acceptor
         forth = derive_seal(self.key, b"stream connector " + both)
@@ -72,9 +72,9 @@ class StreamHandshake:
         try:
             payload = self._seals[1].open(0, b"", data)
         except BadSeal as error:
-            raise HandshakeFailed(f"it does not know the secret ({error})") from None
+            raise HandshakeFailed(f"the peer does not have the cluster's key ({error})") from None
         if payload:
-            raise HandshakeFailed("its proof is not empty")
+            raise HandshakeFailed("the peer's authentication frame contains unexpected data")
         return StreamSeals(*self._seals)
 
 
@@ -109,8 +109,8 @@ def _decode_hello(data: bytes) -> tuple[int, Member, Engine]:
         magic, number, generation, _nonce, length = _HELLO.unpack_from(data)
         name = data[_HELLO.size :].decode("utf-8")
     except (struct.error, UnicodeDecodeError):
-        raise HandshakeFailed("it does not speak our protocol") from None
+        raise HandshakeFailed("the peer does not use the Pacekeeper protocol") from None
     engine = next((engine for engine, own in _MAGICS.items() if own == magic), None)
     if engine is None or len(data) - _HELLO.size != length or not name:
-        raise HandshakeFailed("it does not speak our protocol")
+        raise HandshakeFailed("the peer does not use the Pacekeeper protocol")
     return number, Member(name, generation), engine

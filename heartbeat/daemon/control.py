@@ -136,14 +136,14 @@ class ControlSocket:
                 case StopNode() as stop:
                     await self._serve_stop(connection, stop)
                 case TakeFiles() as take:
-                    if self._may(connection, Deed.RELOAD, "have this node take changed files"):
+                    if self._may(connection, Deed.RELOAD, "reload this node's configuration"):
                         connection.send(_encode(await self._shell.reload(take)))
         except msgspec.MsgspecError as error:
-            text = f"A client of {connection.peer.pid} said what is not understood: {str(error)[:200]!a}"
+            text = f"Received a malformed request from process {connection.peer.pid}: {str(error)[:200]!a}"
             self._visitors.tell(connection, "control.malformed", text)
 
     async def _serve_child(self, connection: unix.Connection, process: ProcessName) -> None:
-        if not self._may(connection, Deed.BE_DAEMON, f"be {process}"):
+        if not self._may(connection, Deed.BE_DAEMON, f"connect as {process}"):
             return
         pid = connection.peer.pid  # trust the socket credentials, not the message
         earlier = self._children.get(process)

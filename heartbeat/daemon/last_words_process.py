@@ -82,7 +82,7 @@ class LastWordsProcess:
         except OSError:  # the process has exited or is behind; retry on the next call
             return
         if understood and (self._told is None or not self._told.emptying):
-            text = "Should this process die, the others are told how far this node has stopped what it runs"
+            text = "The crash announcer is ready to notify the other nodes if the heartbeat daemon dies"
             self._log.note(Note("info", "last_will.ready", text))
         self._told = plan
 
@@ -114,7 +114,7 @@ class LastWordsProcess:
         if now < self._not_before:
             return
         if self._process is not None:
-            text = f"The process that would speak for this one after its death ended ({self._process.returncode})"
+            text = f"The crash announcer process exited with status {self._process.returncode}; restarting it"
             self._log.note(Note("warning", "last_will.ended", text))
         self._not_before = Milliseconds(now + AGAIN_MS)
         if self._connection is not None:
@@ -123,7 +123,7 @@ class LastWordsProcess:
         try:
             self._spawn()
         except OSError as error:
-            text = f"Nobody will speak for this process after its death: {error}"
+            text = f"Cannot start the helper process that notifies other nodes if this daemon crashes: {error}"
             self._log.note(Note("warning", "last_will.refused", text))
 
     def _spawn(self) -> None:
