@@ -1,4 +1,7 @@
-"""Which release this is; pyproject.toml says the same (a test compares them)."""
+"""The single source of the product's name and version."""
 
 NAME = "pacekeeper"
-VERSION = "0.1.0"
+RELEASE = "0.2.0"
+BUILD = "dev"
+"""Identifies the source code. setup.py replaces this value in every build except an editable installation."""
+VERSION = f"{RELEASE}-{BUILD}"

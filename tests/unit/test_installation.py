@@ -15,6 +15,7 @@ import pytest
 
 from crmd.serving.listener import program_at
 from host.commands import CARRIED_OUT, COMMANDS
+from ipc.version import RELEASE, VERSION
 
 ROOT = Path(__file__).parents[2]
 INSTALLED = Path(sysconfig.get_path("scripts"))
@@ -93,3 +94,27 @@ def test_without_a_compiler_a_wheel_is_for_any_machine(sources: Path, tmp_path: 
     assert found.keys() == {"pacekeeper", *COMMANDS}
     assert found.pop("pacekeeper").startswith(b"#!python\n"), "which installers replace"
     assert {content.partition(b"\n")[0] for content in found.values()} == {b"#!/bin/sh"}
+
+
+def test_the_version_identifies_the_commit_or_the_modified_sources(sources, tmp_path):
+    checkout = shutil.copytree(sources, tmp_path / "checkout")
+    shutil.copy(ROOT / ".gitignore", checkout)
+
+    def git(*arguments):
+        identity = ["-c", "user.name=test", "-c", "user.email=test@example.org"]
+        return subprocess.check_output(["git", *identity, *arguments], cwd=checkout, text=True)
+
+    def built_version(name):
+        with zipfile.ZipFile(wheel(checkout, tmp_path / name, os.environ["PATH"])) as file:
+            exec(file.read("ipc/version.py"), names := {})
+        return names["VERSION"]
+
+    without_git = built_version("archive")
+    git("init", "-q")
+    git("add", ".")
+    git("commit", "-qm", "Import")
+    committed = built_version("committed")
+    (checkout / "ipc/patched.py").write_text("")
+
+    assert committed == f"{RELEASE}-{git('rev-parse', 'HEAD')[:8]}"
+    assert len({VERSION, without_git, committed, built_version("modified")}) == 4

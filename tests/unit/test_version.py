@@ -1,17 +1,9 @@
-"""The release's number is written in two places."""
-
-import tomllib
-from pathlib import Path
+"""The DC records its version in the CIB."""
 
 from cib.document import Document
 from cib.replication.history import HistoryPoint
 from crmd.recorded.cib_view import CibView
 from ipc.version import NAME, VERSION
-
-
-def test_the_code_and_the_package_have_the_same_name_and_version() -> None:
-    project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text())["project"]
-    assert (project["name"], project["version"]) == (NAME, VERSION)
 
 
 class Replica:
