@@ -1,4 +1,4 @@
-"""How to run one of our modules in a process of its own."""
+"""Builds the command line that runs one of our modules in a new process."""
 
 import site
 import sys
@@ -8,18 +8,22 @@ _ROOT = Path(__file__).resolve().parent.parent
 
 
 def module_command(module: str) -> tuple[list[str], dict[str, str]]:
-    """How to run one of our modules in a process of its own, and what its environment needs for that.
+    """Return the command and the additional environment variables that run `module`.
 
-    Isolated (-I) where we are installed, so that neither PYTHONPATH nor a system package of the same name gets in
-    between; from a source tree with exactly that tree on the path.
+    An installed module runs in isolated mode (-I), so that neither PYTHONPATH nor a system package of the same name can
+    shadow it. A source tree that is not installed is put on the path instead.
     """
-    installed = any(Path(place).resolve() == _ROOT for place in site.getsitepackages())
-    if installed:
+    if any(_is_installed_in(Path(directory)) for directory in site.getsitepackages()):
         return [sys.executable, "-I", "-m", module], {}
     return [sys.executable, "-P", "-s", "-m", module], {"PYTHONPATH": str(_ROOT)}
 
 
 def child_command(module: str) -> list[str]:
-    """How a process that runs as `module_command` says starts another: as isolated as itself, with its environment."""
+    """Return the command for a child that inherits this process's environment and isolation."""
     flags = ["-I"] if sys.flags.isolated else ["-P"] if sys.flags.safe_path else []
     return [sys.executable, *flags, "-m", module]
+
+
+def _is_installed_in(site_packages: Path) -> bool:
+    editable = (Path(file.read_text().strip()) for file in site_packages.glob("__editable__.pacekeeper-*.pth"))
+    return site_packages.resolve() == _ROOT or any(directory.resolve() == _ROOT for directory in editable)

@@ -1,10 +1,10 @@
 """Clusters of the namespace lab for tests: resources that keep a journal, and a fence device that cuts the power."""
 
 import os
-import sysconfig
+import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from filecmp import cmp
 from pathlib import Path
 
 import pytest
@@ -18,7 +18,7 @@ from lab.observer import Observer, StatusSample
 from tests.lab import released
 from tests.lab.kept_inputs import KeptInputs
 from tests.results import NO_RETRY
-from tests.run import CODE, ROOT
+from tests.run import ROOT
 
 KEYS = "auth 1\n1 sha256 a-secret-of-the-lab\n"
 RESOURCES = ("one", "two", "three", "four")
@@ -132,14 +132,11 @@ def lab_engine(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) 
 
 
 @pytest.fixture(scope="session", autouse=True)
-def installed_as_it_is_here() -> None:
-    """Nodes run what is installed, which may be older than the checkout."""
-    installed = Path(sysconfig.get_path("purelib"))
-    for package in CODE[:-1]:
-        for path in (ROOT / package).rglob("*.py"):
-            copy = installed / path.relative_to(ROOT)
-            if (installed / package).exists() and not (copy.exists() and cmp(path, copy, shallow=False)):
-                pytest.exit(f"{path.relative_to(ROOT)} is not what is installed; first run: ./run setup dev", 2)
+def nodes_run_this_checkout() -> None:
+    program = "import ipc; print(ipc.__file__, end='')"
+    imported = subprocess.run([sys.executable, "-I", "-c", program], capture_output=True, text=True, check=False)
+    if Path(imported.stdout).resolve() != (ROOT / "ipc/__init__.py").resolve():
+        pytest.exit("Lab tests require an editable installation of this checkout. Run: ./run setup dev", 2)
 
 
 @pytest.fixture(scope="session")

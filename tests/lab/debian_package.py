@@ -10,20 +10,21 @@ import subprocess
 import sys
 import sysconfig
 import tempfile
-import venv
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from tests.lab import released
-from tests.run import CODE, ROOT
+from tests.run import ROOT
 
 RELEASED = "42f2854590005a9fc2f9ae8e6bc7e2f031c832cd"
 """The newest commit that is released."""
 KEPT = ROOT / "build/packages"
 KEPT_MAX = 4
+SOURCES = re.findall(r'(?m)^sources="(.*)"', (ROOT / "run").read_text())[0].split()
 PYTHON = Path(f"/usr/bin/python3.{sys.version_info.minor}")
 """That which the packages need."""
 
@@ -31,13 +32,13 @@ PYTHON = Path(f"/usr/bin/python3.{sys.version_info.minor}")
 @cache
 def current() -> Path:
     """The package of today's code."""
-    return kept(_digest(), lambda directory: build(Path(sys.executable), ROOT, directory))
+    return kept(_digest(), _build_checkout)
 
 
 @cache
 def as_rpm() -> Path:
     """The RPM of today's code."""
-    return kept(f"{_digest()}-rpm", lambda directory: build(Path(sys.executable), ROOT, directory, "--rpm"))
+    return kept(f"{_digest()}-rpm", lambda directory: _build_checkout(directory, "--rpm"))
 
 
 @cache
@@ -95,17 +96,18 @@ def _repack(package: Path, directory: Path) -> None:
 
 def _build_release(directory: Path) -> None:
     with tempfile.TemporaryDirectory() as name:
-        source, environment = Path(name, "source"), Path(name, "environment")
+        source = Path(name, "source")
         released.take_out(RELEASED, source)
-        venv.create(environment, symlinks=True)
-        (packages,) = environment.glob("lib/*/site-packages")
-        for each in Path(sysconfig.get_path("purelib")).iterdir():
-            if not ((source / each.name).exists() or each.name.startswith("pacekeeper-")):
-                (packages / each.name).symlink_to(each)
-        python = environment / "bin/python"
-        install = ["install", "--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--no-compile", source]
-        subprocess.run([python, "-I", "-m", "pip", *install], check=True)
-        build(python, source, directory)
+        build(released.install(source, Path(name, "environment")) / "python", source, directory)
+
+
+def _build_checkout(directory: Path, *options: str) -> None:
+    """Install a copy of the checkout and package it. The tests' own installation is editable and has no files."""
+    with tempfile.TemporaryDirectory() as name, patch.dict(os.environ, PACEKEEPER_CHECKOUT=str(ROOT)):
+        source = Path(name, "source")
+        source.mkdir()
+        subprocess.run(["cp", "-R", "--parents", *SOURCES, source], cwd=ROOT, check=True)
+        build(released.install(source, Path(name, "environment")) / "python", ROOT, directory, *options)
 
 
 def build(python: Path, source: Path, directory: Path, *options: str) -> None:
@@ -162,9 +164,7 @@ def _digest() -> str:
     """Of all that goes into the package; what it needs of others counts by name and version."""
     installed = Path(sysconfig.get_path("purelib"))
     digest = hashlib.sha256(" ".join([sys.version, *sorted(p.name for p in installed.glob("*.dist-info"))]).encode())
-    folders = [*(installed / name for name in (*CODE[:-1], "schemas")), ROOT / "packages"]
-    files = [path for folder in folders for path in folder.rglob("*") if "__pycache__" not in path.parts]
-    for path in sorted([*files, *installed.glob("pacekeeper-*.dist-info/entry_points.txt")]):
-        if path.is_file():
+    for path in sorted(path for name in (*SOURCES, "packages") for path in (ROOT / name, *(ROOT / name).rglob("*"))):
+        if path.is_file() and "__pycache__" not in path.parts:
             digest.update(f"{path}\0".encode() + path.read_bytes())
     return digest.hexdigest()[:16]

@@ -45,7 +45,7 @@ def install(source: Path, target: Path) -> Path:
     project = tomllib.loads((source / "pyproject.toml").read_text())
     scripts, commands = project["project"].get("scripts"), target / "bin"
     for each in Path(sysconfig.get_path("purelib")).iterdir():
-        ours = each.name.startswith("pacekeeper-") or (source / each.name).is_dir()
+        ours = "pacekeeper-" in each.name or (source / each.name).is_dir()
         if not ours and (each.suffix != ".pth" or scripts is None):
             (packages / each.name).symlink_to(each)
     if scripts is None:

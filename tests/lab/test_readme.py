@@ -17,13 +17,13 @@ from tests.seeds import FULL
 WATCHED = ("README.md", "docs/user/installation.md", "packages/", "host/placing/", "setup.py", "pyproject.toml")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
-SOURCES = next(line[9:-1] for line in (ROOT / "run").read_text().splitlines() if line.startswith('sources="'))
+SOURCES = " ".join(debian_package.SOURCES)
 OURS = "ls -d /usr/sbin/pacekeeper /etc/logrotate.d/ha-pacekeeper /*/systemd/system/pacekeeper*; dpkg-divert --list"
 
 
 def in_checkout(site: Site, lines: Block, name: str) -> None:
     """On a machine without a way to other networks, which has the checkout and what an index would have."""
-    site.do(f'mkdir -p checkout; cd "{ROOT}"; cp -r {SOURCES} /root/checkout', name)
+    site.do(f'mkdir -p checkout; cd "{ROOT}"; cp -r --parents {SOURCES} /root/checkout', name)
     site.do("\n".join(["cd checkout", "export PIP_NO_INDEX=1 PIP_FIND_LINKS=/lab/wheels", *lines.commands]), name)
 
 
