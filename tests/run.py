@@ -106,6 +106,7 @@ def stages(full: bool) -> list[Stage]:
         Stage("lint", (str(BIN / "ruff"), "check", "."), True, 0.5),
         Stage("format", (str(BIN / "ruff"), "format", "--check", "-q", "."), True, 0.5),
         Stage("imports", (str(BIN / "lint-imports"),), True, 0.5),
+        Stage("docs", (str(BIN / "mkdocs"), "build"), False, 0.5),
         Stage("types", (str(BIN / "mypy"),), False, 4),
         Stage(
             "quick",

@@ -1,0 +1,34 @@
+site_name: Pacekeeper
+site_description: High-availability cluster manager
+docs_dir: docs/user
+site_dir: build/site
+use_directory_urls: false
+strict: true
+theme:
+  name: readthedocs
+  highlightjs: false # it is loaded from the internet
+markdown_extensions:
+  - toc:
+      permalink: true
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+nav:
+  - index.md
+  - Introduction: [concepts.md, safety.md, platforms.md, differences.md, glossary.md]
+  - Getting started: [demo.md, installation.md, tutorial.md]
+  - Cluster setup: [networks.md, quorum.md, timeouts.md, corosync.md]
+  - Fencing (STONITH): [fencing.md, sbd.md]
+  - Resources: [resources.md, constraints.md, failures.md, cib-xml.md, remote-nodes.md, bundles.md, live-migration.md]
+  - Recipes: [web-server.md, nfs.md, drbd.md, databases.md, cluster-filesystems.md, load-balancers.md, clouds.md]
+  - Administration: [crm.md, console.md, maintenance.md, nodes.md, upgrade.md, backup.md, remote-administration.md]
+  - Testing: [drill.md, random-drill.md, live-drill.md]
+  - Monitoring: [health.md, logging.md, alerts.md, metrics.md, incidents.md]
+  - Security: [security.md, keys.md, permissions.md]
+  - Troubleshooting: [troubleshooting.md]
+  - Migration: [from-pacemaker.md, from-heartbeat.md, from-keepalived.md, from-cman.md]
+  - Reference:
+      [crm-reference.md, tools.md, ha-cf.md, haresources.md, options.md, rest-api.md, agents.md, writing-agents.md,
+       log-events.md, files.md, performance.md]
