@@ -67,7 +67,7 @@ def _shared_with_others() -> list[Path]:
 
 def _files(contents: Contents, changeable: list[Path]) -> Iterator[str]:
     """For %files. The directories for state are made by %post, or each update would reset their modes."""
-    whole = {HOME: "", _LICENSES: "%license ", DOCUMENTS: "%doc "}
+    whole = {HOME: "", Path("/usr/share", NAME): "", _LICENSES: "%license ", DOCUMENTS: "%doc "}
     yield from (f"{kind}{path}" for path, kind in whole.items())
     yield f"%dir {_UNITS}/pacemaker.service.d"
     for found in sorted(contents.root.rglob("*")):
