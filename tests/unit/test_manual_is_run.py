@@ -1,20 +1,21 @@
-"""Every procedure of the manual that changes a machine is taken from its page by a test, or named here."""
+"""The manual's examples can be pasted, and a lab test runs every procedure that changes a machine."""
 
 import ast
 import re
+import subprocess
 from collections.abc import Iterator
 
 import pytest
 
 from tests import manual
-from tests.manual import PAGES, ROOT, Block, block, blocks
+from tests.manual import ROOT, Block, all_blocks, block
 
 _PROGRAMS = (
     "apt apt-get chmod chown cp dnf dpkg hostnamectl install ip ln mkdir mkfs modprobe mount mv pip "
     "python3 reboot rm runuser scp sed ssh systemctl tar tee touch useradd usermod"
 )
 CHANGES_A_MACHINE = re.compile(
-    rf"(^|[;|&] )(({'|'.join(_PROGRAMS.split())}) |/\S*bin/|(cat|echo|printf) .*>"
+    rf"(^ *|[;|&] )(({'|'.join(_PROGRAMS.split())}) |/\S*bin/|(cat|echo|printf) .*>"
     r"|pacekeeper (install|uninstall|place|take-back)"
     r"|(pacekeeper )?heartbeat (start|stop|restart|reload|arbiter)"
     r"|(pacekeeper )?crm (-\S+ )*(sbd (device|configure|purge)|console (enable|disable)|cluster (init|add|join|adopt"
@@ -22,9 +23,9 @@ CHANGES_A_MACHINE = re.compile(
     r"|fence-setup |fence-test --reset|timing set)))"
 )
 NOT_RUN = {
-    ("fencing.md", "crm sbd device add /dev/disk/by-id/scsi-1-part1"),
+    ("sbd.md", "crm sbd device add /dev/disk/by-id/scsi-1-part1"),
 }
-"""By page and first words: procedures that no test takes from their page. This may only get shorter."""
+"""The procedures that no test runs, by page and first words. Do not add to this list."""
 
 
 def taken_by_tests() -> Iterator[Block]:
@@ -35,9 +36,34 @@ def taken_by_tests() -> Iterator[Block]:
                 yield block(*map(ast.literal_eval, call.args))
 
 
-def procedures() -> Iterator[Block]:
-    for page in ("README.md", *sorted(path.name for path in PAGES.glob("*.md"))):
-        yield from (each for each in blocks(page) if any(map(CHANGES_A_MACHINE.search, each.text.splitlines())))
+def shell_blocks() -> list[Block]:
+    return [each for each in all_blocks() if each.language == "sh"]
+
+
+def procedures() -> list[Block]:
+    return [each for each in shell_blocks() if any(map(CHANGES_A_MACHINE.search, each.text.splitlines()))]
+
+
+def test_every_block_is_fenced_and_names_its_language() -> None:
+    languages = {"sh", "crm", "text", "xml", "json", "yaml", "ini", "python"}
+    assert [(each.page, each.line) for each in all_blocks() if each.language not in languages] == []
+
+
+def test_shell_blocks_are_valid_shell() -> None:
+    for each in shell_blocks():
+        done = subprocess.run(["bash", "-n"], input=each.text, capture_output=True, text=True, check=False)
+        assert (done.returncode, done.stderr) == (0, ""), f"{each.page}:{each.line}"
+
+
+def test_no_command_is_followed_by_prose_without_a_comment_sign() -> None:
+    lines = [command.splitlines()[0] for each in shell_blocks() for command in each.commands]
+    assert [line for line in lines if re.search(r"\S {2,}[^#\s]", line)] == []
+
+
+def test_destructive_steps_do_not_run_after_a_failed_step() -> None:
+    """A destructive command is either first in its block or chained to all earlier commands with `&&`."""
+    destructive = re.compile(r"(?m)(^ *|&& )(rm|mkfs\S*|dd|wipefs|drbdadm .*(create-md|--force|--discard\S*)) ")
+    assert [command for each in shell_blocks() for command in each.commands[1:] if destructive.search(command)] == []
 
 
 def test_no_page_gains_a_procedure_that_no_test_runs() -> None:
@@ -47,7 +73,7 @@ def test_no_page_gains_a_procedure_that_no_test_runs() -> None:
         for each in procedures()
         if each not in taken and (each.page, " ".join(each.commands[0].split()[:5])) not in NOT_RUN
     ]
-    assert left == [], "a test of tests/lab has to take each of these with tests.manual.block, and run it"
+    assert left == [], "a lab test must run each of these blocks with tests.manual.block"
 
 
 @pytest.mark.parametrize(
@@ -67,11 +93,13 @@ def test_what_counts_as_changing_a_machine(line: str, changes: bool) -> None:
     assert bool(CHANGES_A_MACHINE.search(line)) == changes
 
 
-def test_commands_are_read_as_a_person_reads_them(tmp_path, monkeypatch) -> None:
-    page = "# Title\n    first n1 n10      a remark\n    second \\\n        n1\n\nThen, in\nwords:\n\n"
-    (tmp_path / "page.md").write_text(f"{page}    cat >file <<'END'\n    two  blanks\n    END\n    last\n")
+def test_blocks_are_split_into_commands(tmp_path, monkeypatch) -> None:
+    first = "```sh\n# A comment\nfirst n1 n10\n\nsecond \\\n  n1 &&\n  third\n```\n"
+    second = "```sh\ncat >file <<'END'\n# kept\nEND\nlast\n```\n"
+    (tmp_path / "page.md").write_text(f"# Title\n{first}\nThen, in\nwords:\n\n{second}")
     monkeypatch.setattr(manual, "PAGES", tmp_path)
-    assert block("page.md", "# Title").replacing({"n1": "a"}).commands == ["first a n10", "second \\\n    a"]
-    assert block("page.md", "in words").commands == ["cat >file <<'END'\ntwo  blanks\nEND", "last"]
+    commands = block("page.md", "# Title").replacing({"n1": "a"}).commands
+    assert commands == ["first a n10", "second \\\n  a &&\n  third"]
+    assert block("page.md", "in words").commands == ["cat >file <<'END'\n# kept\nEND", "last"]
     with pytest.raises(AssertionError, match="has 'elsewhere' 0 times"):
         block("page.md", "elsewhere")
