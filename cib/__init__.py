@@ -1,18 +1,18 @@
-"""The Cluster Information Base: one XML document, its versions, patches, checks, storage and replication.
+"""The Cluster Information Base (CIB): an XML document with versions, patches, validation, storage and replication.
 
-What stands loose is what other packages come for; the rooms hold what is behind it. Lower rooms know nothing of higher
-ones:
+The top-level modules (right column) are the entry points for other packages. The subpackages implement them, and are
+listed from the lowest layer to the highest. A layer never imports a higher one.
 
-    values        scores, durations, dates, rules, patterns: text read and written
-    catalogue     what can be set, each setting once
-    tree          the document as a tree; nothing else touches lxml            `document`
-    patches       from one version to another                                  `patchset`
-    typed         typed values and requests for daemons and tools              `configuration`, `status`, `settings`
-    grammar       whether a document is valid, and why not                     `schema`
-    upgrade       to newer versions of the grammar
-    checking      what is wrong although it is valid                           `checks`
-    access        who may read and change what
-    editing       what requests do                                             `operations`
-    replication   one node's copy, kept alike with the others                  `replica`, `replica_messages`
-    disk          the files                                                    `store`
+    values        parsing of scores, durations, dates, rules and patterns
+    catalogue     definitions of all options and meta attributes
+    tree          the XML tree; the only layer that imports lxml               `document`
+    patches       differences between versions                                 `patchset`
+    typed         typed views and request builders for daemons and tools       `configuration`, `status`, `settings`
+    grammar       schema validation and its error messages                     `schema`
+    upgrade       conversion to newer schema versions
+    checking      semantic checks of a valid configuration                     `checks`
+    access        access control lists (ACLs)
+    editing       the create, modify, replace and delete operations            `operations`
+    replication   synchronisation of the nodes' copies                         `replica`, `replica_messages`
+    disk          files on disk                                                `store`
 """

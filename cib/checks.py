@@ -1,6 +1,6 @@
-"""What is wrong with a configuration that is valid: things that the cluster would ignore or do otherwise than meant.
+"""Semantic checks of a schema-valid configuration: settings that the cluster would ignore or apply unexpectedly.
 
-Source: what `crm_verify` reports, and sentences of ours that say what to do about it.
+Source: the problems that Pacemaker's `crm_verify` reports. The wording and the advice are our own.
 """
 
 from __future__ import annotations
@@ -34,14 +34,14 @@ from ipc.agent_classes import NEVER_PROMOTED
 
 _RESOURCE_NAMES = frozenset({"primitive", "group", "clone", "master", "bundle", "template", "tag"})
 _OF_AGENTS = ("hostName_", "azure-events_", "azure-events-az_")
-"""How the names begin that Azure's agents of resource-agents keep among the cluster's options."""
+"""Prefixes of the cluster properties in which the Azure agents of resource-agents store their state."""
 _ONCE_ONLY = frozenset({"start", "stop", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload"})
 
 
 def check(document: Document) -> tuple[Report, ...]:
-    """Return errors and warnings about a valid document, options first, then in document order.
+    """Return the errors and warnings for a schema-valid document, options first and then in document order.
 
-    It is looked at in the form in which it is used. Where that can't be had, this is what is wrong.
+    A document with an old schema is upgraded in memory first. If that fails, the upgrade errors are returned.
     """
     changes: tuple[Report, ...] = ()
     if is_former(document.root.get("validate-with", "")):
@@ -90,7 +90,7 @@ def _check_options(document: Document, options: ClusterOptions) -> Iterable[Repo
             text = "option remove-after-stop is deprecated, and later versions of Pacemaker drop it"
             yield _report("option.deprecated", "warning", text, pair)
         parent = pair.getparent()
-        # Tools keep options of their own in sets of their own: those are none of the cluster's.
+        # Tools store their own options in other property sets. Those are not cluster options.
         own = parent is not None and parent.get("id") == BOOTSTRAP_OPTIONS
         if own and name and option is None and not name.startswith(_OF_AGENTS):
             near = get_close_matches(name, sorted(OPTION_BY_NAME), n=1)
@@ -168,7 +168,7 @@ def _is_promotable(clone: Element) -> bool:
 
 
 def _check_clone(clone: Element) -> Iterable[Report]:
-    """A promotable clone needs an agent that can promote, which no init script and no systemd unit can."""
+    """Report promotable clones of init scripts or systemd units, which cannot be promoted."""
     for primitive in clone.iterdescendants("primitive") if _is_promotable(clone) else ():
         standard = primitive.get("class")
         if standard in NEVER_PROMOTED:
@@ -188,7 +188,7 @@ def _check_template(document: Document, primitive: Element) -> Iterable[Report]:
 
 
 def _check_runner(document: Document, primitive: Element) -> Iterable[Report]:
-    """Whatever Pacekeeper has no runner for."""
+    """Report a primitive whose resource class Pacekeeper does not support."""
     section, name = document.section("resources"), primitive.get("template")
     template = document.child(section, "template", name) if section is not None and name is not None else None
     agent = primitive if template is None else template
@@ -319,7 +319,7 @@ def _check_symmetry(constraint: Element) -> Iterable[Report]:
 
 
 def _check_itself(constraint: Element) -> Iterable[Report]:
-    """A constraint between a resource and itself, or a set that names one twice."""
+    """Report a constraint that relates a resource to itself, has only one resource, or lists one twice."""
     for one, other in (("rsc", "with-rsc"), ("first", "then")):
         name = constraint.get(one)
         same_role = constraint.get("rsc-role") == constraint.get("with-rsc-role")

@@ -1,4 +1,4 @@
-"""Access lists: what a user may read, what he may change, and a document as he sees it.
+"""Access control lists (ACLs): which parts of the CIB a user may read and change.
 
-Whatever is answered to a limited user, errors included, goes through here.
+Every reply to a restricted user is filtered by this package, including error messages.
 """

@@ -1,8 +1,8 @@
-"""Carries what was changed in the copy that a limited user may read over to the document that it was made of.
+"""Applies a restricted user's edits to an ACL-filtered copy of the CIB, then transfers them to the real document.
 
-Whoever may not read everything changes such a copy: so whatever names elements there (an XPath, an id, a patch with its
-positions and its digest) finds what he may read and nothing else, and no error can tell of more. What he could not see
-stays as it is and where it is, unless he removes what it stands in. Whether the change is allowed is judged afterwards.
+XPath expressions, ids, patch positions and digests are resolved in the filtered copy. They therefore match only
+readable elements, and no error can reveal a hidden one. Hidden elements keep their content and position unless the user
+removes an ancestor. Write permissions are checked afterwards.
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ from cib.values.section_names import CONFIGURATION_SECTIONS
 def edit_as_seen(
     access: Access, document: Document, request: Request, edit: Callable[[Document], object]
 ) -> tuple[Report, ...]:
-    """Let `edit` change what the user may read, and do the same to the document.
+    """Run `edit` on the part of the document that the user may read, and apply the same changes to the document.
 
-    Returns which new references lead to nothing that the user may read. Raises `AccessDeniedError` where something
-    can't be changed without reading it.
+    Return a report for each new reference whose target is missing or hidden. Raise `AccessDeniedError` if the change
+    requires read access that the user lacks.
     """
     if request.op in ("erase", "upgrade"):
-        # They are about all that there is.
+        # These operations affect the whole document.
         raise access.refusal(f"{'remove' if request.op == 'erase' else 'change'} what may not be read either")
     by_section = not request.xpath and request.op != "patch"
     within = request.section if by_section else ""
@@ -46,7 +46,7 @@ def edit_as_seen(
 
 
 def _open(copy: ReadableCopy, document: Document, request: Request) -> None:
-    """Let the section be there that the request names: something may be put into it by who can't read it."""
+    """Add the request's section to the filtered copy. A user may be allowed to write into a hidden section."""
     whole = request.section in ("", "cib", "all")
     name = "status" if whole and request.op == "replace" else request.section
     section = document.section(name)
@@ -65,19 +65,19 @@ class _CarryingOver:
         self._originals = copy.originals()
         self._shown = {original: shown for shown, original in self._originals.items()}
         self._before: dict[Element, dict[str, str]] = {}
-        """Attributes that elements of the copy had."""
+        """The attributes of the copy's changed elements before the edit."""
         self._parents: dict[Element, None] = {}
-        """Elements of the copy that have other children."""
+        """Elements of the copy whose children changed."""
         self._lifted: dict[Element, None] = {}
-        """What was taken out of the copy; some of it may have been put in again."""
+        """Elements removed from the copy. Some may have been inserted again."""
         self._taken: dict[Element, Element] = {}
-        """New elements of the copy for which elements come along that stood elsewhere in the document."""
+        """Maps a new element of the copy to the original element that moves to its position."""
         self._version = version_of(document.root.get("validate-with", ""))
         self.references: list[Reference] = []
-        """By what the new elements and attributes name others."""
+        """The references that new elements and attributes make to other elements."""
 
     def carry(self) -> None:
-        """Go through what was touched."""
+        """Apply the changes in the copy's journal to the real document."""
         for entry in self._copy.entries_since(0):
             if isinstance(entry, AttributesChanged):
                 self._before.setdefault(entry.element, dict(entry.before))
@@ -95,9 +95,9 @@ class _CarryingOver:
                 self._arrange(self._originals[parent], parent)
 
     def _take_along(self) -> None:
-        """Find what was not removed but put elsewhere, as a resource into a group, if there is more in it than is seen.
+        """Find elements with hidden content that the user moved, such as a resource moved into a group.
 
-        What the user can't see in it would be lost otherwise.
+        Treating such a move as a deletion and a creation would lose the hidden content.
         """
         left: dict[tuple[str, str | None], Element] = {}
         for node in self._lifted:
@@ -128,7 +128,7 @@ class _CarryingOver:
         changed: dict[str, str | None] = {name: after.get(name) for name in (*before, *after)}
         changed = {name: value for name, value in changed.items() if before.get(name) != value}
         if original in self._bare:
-            # Only its name and its id are known, so that nobody can say here what others there are.
+            # The user sees only the tag and id of this element, and so may not change its attributes.
             if changed.keys() - {"num_updates"}:
                 raise self._access.refusal(f"change {described(wanted)}")
             return
@@ -140,7 +140,7 @@ class _CarryingOver:
         self._document.update_attributes(original, changed)
 
     def _arrange(self, parent: Element, wanted: Element) -> None:
-        """Let the children of an element be those of `wanted`, which stands for it; what is not shown stays."""
+        """Make the children of `parent` match those of `wanted`, its edited copy. Hidden children are kept."""
         gone: dict[tuple[str, str | None], list[Element]] = {}
         for child in list(parent):
             shown = self._shown.get(child)
@@ -148,7 +148,7 @@ class _CarryingOver:
                 gone.setdefault(self._key(shown), []).append(child)
         order: list[Element] = []
         unsettled: set[Element] = set()
-        """What stands in the document already, and perhaps not where it belongs."""
+        """Elements that are already in the document but may need to move."""
         unfilled: list[tuple[Element, Element]] = []
         for child in wanted:
             original = self._originals.get(child)
@@ -185,32 +185,32 @@ class _CarryingOver:
                 self._arrange(original, child)
 
     def _key(self, shown: Element) -> tuple[str, str | None]:
-        """Return by what an element is known to be the same though another was put in its place."""
+        """Return the tag and id that match an element with its replacement."""
         if is_comment(shown):
             return "", shown.text
         return name_of(shown), self._attributes_before(shown).get("id")
 
     def _become(self, original: Element, wanted: Element) -> None:
-        """Let an element be what was put in the place of its copy."""
+        """Update an original element to match `wanted`, which replaced its copy."""
         if not is_comment(wanted):
             self._set_attributes(original, self._attributes_before(self._shown[original]), wanted)
             self._arrange(original, wanted)
 
     def _hidden(self, parent: Element, wanted: Element) -> Element | None:
-        """Return what the user could not see where he put something of the same name and id."""
+        """Return the hidden child of `parent` that has the same tag and id as `wanted`, if any."""
         if is_comment(wanted):
             return None
         alike = (child for child in parent.iterchildren(name_of(wanted)) if child.get("id") == wanted.get("id"))
         return next((child for child in alike if child not in self._shown), None)
 
     def _enter(self, hidden: Element, wanted: Element) -> None:
-        """Put what stands in `wanted` into an element that is not shown: it may hold what a user may write."""
+        """Insert the children of `wanted` into a hidden element. The user may have write access to them."""
         if len(wanted) == 0 or any(name != "id" for name in wanted.attrib):
             raise self._access.refusal(f"create {described(wanted)}")
         self._arrange(hidden, wanted)
 
     def _place(self, parent: Element, order: list[Element], unsettled: set[Element]) -> None:
-        """Put in what is new and move what is elsewhere, the last first, so that each finds the one that follows it."""
+        """Insert and move children to match `order`. Work backwards, so that each child's successor is in place."""
         seen = set(order)
         following: Element | None = None
         for child in reversed(order):

@@ -1,18 +1,19 @@
-"""Whether a user may change what a request changed, judged by what became of the document and not by the way there.
+"""Checks a user's changes to the CIB against the ACLs, based on the resulting document rather than the request type.
 
-Elements are compared with those of the same name and id that stood in their place, so that replacing a section needs
-no more rights than changing what is different in it. Needed are the rights to write
+A replaced element is compared with its replacement of the same tag and id. Replacing a section therefore requires only
+the permissions for the actual differences. The user needs write access as follows:
 
-- an element, by what the permissions say of it as it was and as it is now, to change its attributes; nobody can write
-  what he may not by making it look like what he may;
-- an element as it was, to remove it with all that is in it;
-- an element or its parent, before and after, to move it among its brothers;
-- a new element. One with nothing but an id is free outside of the access lists where an allowed one stands in it.
+- To change attributes: to the element, both before and after the change. Otherwise a user could edit a protected
+  element by making it match a write permission.
+- To remove an element and its descendants: to the element before the change.
+- To reorder an element among its siblings: to the element or its parent, before and after.
+- To create an element: to the new element. Outside the ACL section, a wrapper that has only an id needs no permission
+  if its content is allowed.
 
-A change that gives its user more rights than he had is for those who may write the access lists: be it that it changes
-these, the option that enables them, or what permissions look at.
+A change that widens the user's own permissions requires write access to the ACL section. This covers changes to the
+ACLs, to `enable-acl`, and to values that the permissions match on.
 
-Source: Pacemaker's access lists. `docs/user/security.md` says what is stricter here.
+Source: Pacemaker's ACLs. `docs/user/security.md` lists where Pacekeeper is stricter.
 """
 
 from __future__ import annotations
@@ -30,9 +31,9 @@ _MORE_RIGHTS = "change what would give them more rights"
 
 
 def check_changes(access: Access, document: Document, entries: list[JournalEntry]) -> Access | None:
-    """Raise `AccessDeniedError` unless the user may do what `entries`, the newest in the journal, did.
+    """Raise `AccessDeniedError` unless the ACLs allow the changes in `entries`, the newest journal entries.
 
-    `access` belongs to the document before. Returns what limits the user from now on.
+    `access` holds the user's permissions before the changes. Return the permissions after them.
     """
     following = access_for(document, access.subject)
     judgement = _Judgement(access, document, entries, following)
@@ -52,14 +53,14 @@ class _Judgement:
         else:
             self._listed, self._marks = access.marked_in(document)
         self._homes: dict[Element, Element] = {}
-        """Parents that elements had before."""
+        """The previous parent of each removed element."""
         self._following: dict[Element, Element | None] = {}
-        """What stood after elements that were taken out."""
+        """The previous next sibling of each removed element."""
         self._before: dict[Element, dict[str, str]] = {}
-        """Attributes that elements had before."""
+        """The previous attributes of each changed element."""
         self._new: dict[Element, None] = {}
         self._commented: dict[Element, None] = {}
-        """Elements with other comments in them."""
+        """Elements whose comments changed."""
         for entry in entries:
             self._read(entry)
 
@@ -78,7 +79,7 @@ class _Judgement:
             self._new[entry.node] = None
 
     def judge(self) -> None:
-        """Raise `AccessDeniedError` for the first thing that the user may not do."""
+        """Raise `AccessDeniedError` for the first change that the ACLs forbid."""
         new = [node for node in self._new if self._document.contains(node)]
         successors = _Waiting((node.getparent(), node) for node in new)
         for old, home in self._homes.items():
@@ -99,13 +100,13 @@ class _Judgement:
 
     def _stands_at_the_place_of(self, old: Element, successor: Element) -> bool:
         following = self._following[old]
-        # Where the next one is gone as well, whoever removed it is asked for the right to that.
+        # If the next sibling was removed too, that removal is checked separately.
         gone = following is not None and not self._document.contains(following)
         return gone or successor.getnext() is following
 
     def _moved(self, old: Element, element: Element, home: Element) -> None:
         if element.getparent() is not home and old is element:
-            # To put it elsewhere is to remove it here and to create it there.
+            # A move to another parent counts as a removal plus a creation.
             if not self._was(old).write:
                 raise self._refusal("remove", old)
             if not self._is(element).write:
@@ -116,7 +117,7 @@ class _Judgement:
             raise self._refusal("move", old)
 
     def _was(self, element: Element, marks: Marks | None = None) -> Rights:
-        """Return what the user might do with an element before, where it stood; `marks`: by these alone."""
+        """Return the user's rights to an element before the change. `marks` overrides the permissions used."""
         known = self._access.marks if marks is None else marks
         path: list[Element] = []
         current: Element | None = element
@@ -129,11 +130,11 @@ class _Judgement:
         return rights
 
     def _is(self, element: Element) -> Rights:
-        """Return what the permissions that the user had say of an element as it is now."""
+        """Return the rights that the user's previous permissions grant to the element in its new state."""
         return rights_in(self._marks, element)
 
     def _follow(self, old: Element, successor: Element | None) -> None:
-        """Judge what became of an element that is gone: another one may stand in its place."""
+        """Check the removal of `old`, or its replacement by `successor`."""
         if successor is None:
             if not self._was(old).write:
                 raise self._refusal("remove", old)
@@ -160,7 +161,7 @@ class _Judgement:
     def _create(self, element: Element, inherited: Rights) -> None:
         rights = rights_by(self._marks.get(element), inherited)
         inside = list(elements(element))
-        # What the innermost ones are not allowed is said of them: around something allowed there may be bare elements.
+        # Wrappers that have only an id need no permission, so a denial names the innermost element.
         if not rights.write and not (inside and _is_bare(element)):
             raise self._access.refusal(f"create {described(element)}")
         for child in inside:
@@ -168,14 +169,14 @@ class _Judgement:
                 self._create(child, rights)
 
     def _refusal(self, verb: str, element: Element) -> AccessDeniedError:
-        # What a user may not read is not named either.
+        # Do not reveal the name of a hidden element.
         what = described(element) if self._was(element).read else "what may not be read either"
         return self._access.refusal(f"{verb} {what}")
 
-    # the user's own rights
+    # Privilege escalation
 
     def compare_rights(self, following: Access | None) -> None:
-        """Raise `AccessDeniedError` where the user may do more than before, with other lists or by the same ones."""
+        """Raise `AccessDeniedError` if the change widens the user's own permissions without authority."""
         if self._access.permissions and not _is_tighter(following, self._access):
             self._gained()
         for element in {**self._access.listed, **self._listed}:
@@ -185,20 +186,20 @@ class _Judgement:
                 self._gained()
 
     def _stays(self, element: Element) -> bool:
-        """Say whether an element was there before and still is."""
+        """Return whether an element existed before the change and still exists."""
         around = (element, *element.iterancestors())
-        # What was there may stand in something new.
+        # An existing element may have moved into a new one.
         nearest = next((each for each in around if each in self._new or each in self._homes), None)
         return nearest not in self._new and self._document.contains(element)
 
     def _gained(self) -> None:
-        """Refuse more rights to those who could not give them to themselves in the access lists."""
+        """Reject a gain in permissions unless the user may write the ACL section anyway."""
         if not self._access.writes_lists:
             raise self._access.refusal(_MORE_RIGHTS)
 
 
 def _is_tighter(following: Access | None, access: Access) -> bool:
-    """Say whether lists allow nothing that others do not: they permit no more and deny no less."""
+    """Return whether `following` is at least as strict as `access`: it adds no grant and removes no denial."""
     if following is None:
         return False
     new, old = set(following.permissions), set(access.permissions)
@@ -206,7 +207,7 @@ def _is_tighter(following: Access | None, access: Access) -> bool:
 
 
 class _Waiting:
-    """New elements that may stand in the place of old ones: below the same parent, with the same name and id."""
+    """New elements that may replace removed ones, indexed by parent, tag and id."""
 
     def __init__(self, placed: Iterable[tuple[Element | None, Element]]) -> None:
         self._by_key: dict[tuple[Element | None, str, str | None], list[Element]] = {}
@@ -214,17 +215,17 @@ class _Waiting:
             self._by_key.setdefault((parent, name_of(element), element.get("id")), []).append(element)
 
     def take(self, parent: Element, old: Element) -> Element | None:
-        """Return the one that stands in the place of `old`, for which it counts then."""
+        """Remove and return the new element that replaces `old`, if any."""
         alike = self._by_key.get((parent, name_of(old), old.get("id")))
         return alike.pop(0) if alike else None
 
     def left(self) -> list[Element]:
-        """Return those that stand in nobody's place."""
+        """Return the new elements that replace no old element."""
         return [element for alike in self._by_key.values() for element in alike]
 
 
 def _lasting(attributes: Attributes) -> dict[str, str]:
-    """Return attributes without the count of updates, which goes up by itself whatever a request says."""
+    """Return the attributes without `num_updates`, which every request increments automatically."""
     return {name: value for name, value in attributes if name != "num_updates"}
 
 
@@ -233,6 +234,6 @@ def _comments(element: Element) -> list[str | None]:
 
 
 def _is_bare(element: Element) -> bool:
-    """Say whether an element says nothing itself, and may so stand around others."""
+    """Return whether an element is only a wrapper: outside the ACL section, with no comment or attribute but an id."""
     bare = all(name == "id" for name in element.attrib) and not _comments(element)
     return bare and not any(above.tag == "acls" for above in (element, *element.iterancestors()))

@@ -1,9 +1,8 @@
-"""What tells of things that a user may not know of, though no permission names it: references, history, counts.
+"""Hides the references, operation history and fail counts of elements that an ACL denies to a user.
 
-With only itself hidden a denied resource would not look absent but ill: an orphan, with constraints that name nothing.
-So what could not stand in a valid document without it goes with it: what refers to an element that is denied, a group
-or a set of which nothing is left, and what nodes say of a resource. The access lists themselves stay: who may read them
-reads there what is denied.
+If only the denied resource were hidden, the user would see an orphan and constraints with dangling references. So this
+module also hides references to a denied element, groups and sets that have too few visible members, and the resource's
+status. The ACL section is not filtered: a user who may read it can see which ids are denied.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from cib.tree.xml import Element, elements, finder, name_of
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, base_name
 
 _APART = frozenset({"acls", "nodes", "status"})
-"""Sections in which nothing has an id that others could refer to as that of a resource."""
+"""Sections that contain no ids that could be referenced as resources."""
 _BY_ID = REFERENCES_BY_ID | {"obj_ref"}
 _NAMING = {"id-ref"}.union(*(names for tag, names in REFERENCE_ATTRIBUTES.items() if tag != "acl_permission"))
 _referring = finder(
@@ -28,15 +27,15 @@ _referring = finder(
     )
     + "]"
 )
-"""Finds what may name other elements; most elements don't, and there are many."""
+"""Selects the few elements that can contain references, to avoid visiting all elements in Python."""
 _MEMBERS = {tag: (kind.members, kind.least) for tag, kind in OBJECTS.items() if kind.members} | {
     "resource_set": ("resource_ref", 1)
 }
-"""What elements are there for that may have these in them, and how many it takes."""
+"""Maps a container's tag to the tag of its members and their minimum number."""
 
 
 def deny_traces(document: Document, marks: Marks) -> None:
-    """Mark as denied what tells of what is denied in the configuration."""
+    """Add a deny mark to every element that would reveal a denied part of the configuration."""
     configuration = document.section("configuration")
     denied = [element for element, mark in marks.items() if Mark.DENY in mark and not _stands_apart(element)]
     if configuration is None or not denied:
@@ -49,11 +48,11 @@ def deny_traces(document: Document, marks: Marks) -> None:
 
 
 class _Traces:
-    """Follows what is gone to what refers to it, and from there on."""
+    """Hides the elements that refer to denied elements, directly or transitively."""
 
     def __init__(self, configuration: Element, marks: Marks) -> None:
         self.resources: set[str] = set()
-        """Ids of primitives that the user may not know of."""
+        """Ids of the primitives that are hidden from the user."""
         self._marks = marks
         self._references: dict[str, list[Element]] = {}
         for section in elements(configuration):
@@ -62,7 +61,7 @@ class _Traces:
                     self._references.setdefault(identity, []).append(element)
 
     def follow(self, denied: list[Element]) -> None:
-        """Hide what refers to elements that are denied or to what is in them, and what is nothing without them."""
+        """Hide references to the denied elements and their descendants, and containers left with too few members."""
         waiting = list(denied)
         while waiting:
             around: dict[Element, None] = {}
@@ -73,19 +72,19 @@ class _Traces:
                     for reference in self._references.pop(identity, ()):
                         self.hide(reference)
                         waiting.append(reference)
-            # Each is looked at once for all that went from it: there may be thousands in one.
+            # Check each container once per round, because it may have thousands of members.
             waiting = [element for element in around if self._is_nothing(element)]
             for element in waiting:
                 self.hide(element)
 
     def hide(self, element: Element) -> None:
-        """Deny an element with all that is in it, whatever permissions say of that."""
+        """Deny an element and all its descendants, overriding their own permissions."""
         for inside in element.iter("*"):
             self._marks.pop(inside, None)
         self._marks[element] = Mark.DENY
 
     def _ids(self, element: Element) -> Iterator[str]:
-        """Yield the ids of an element that is denied, and of what is denied with it."""
+        """Yield the ids of a denied element and of the descendants that inherit the denial."""
         name, identity = name_of(element), element.get("id")
         if name in _APART:
             return
@@ -98,13 +97,13 @@ class _Traces:
                 yield from self._ids(child)
 
     def _is_nothing(self, element: Element) -> bool:
-        """Say whether too little is left of what an element is there for."""
+        """Return whether a container has fewer visible members than it requires."""
         name, least = _MEMBERS[name_of(element)]
         members = [] if self._is_hidden(element) else list(element.iterdescendants(name))
         return bool(members) and sum(not self._is_hidden(member) for member in members) < least
 
     def _is_hidden(self, element: Element) -> bool:
-        """Say whether an element is denied and nothing in it is allowed."""
+        """Return whether an element and all its descendants are denied."""
         marks = (self._marks.get(each) for each in (element, *element.iterancestors()))
         nearest = next((mark for mark in marks if mark is not None), Mark(0))
         inside = (self._marks.get(each) for each in element.iterdescendants("*"))
@@ -116,7 +115,7 @@ def _stands_apart(element: Element) -> bool:
 
 
 def _named_by(element: Element) -> Iterator[str]:
-    """Yield the ids of other elements that an element names."""
+    """Yield the ids that an element refers to."""
     name = name_of(element)
     if name in _BY_ID:
         yield element.get("id", "")
@@ -128,7 +127,7 @@ def _named_by(element: Element) -> Iterator[str]:
 
 
 def _told_by_nodes(document: Document, resources: set[str]) -> list[Element]:
-    """Return what is known of resources on nodes: their history, and attributes that count for them."""
+    """Return the operation histories and node attributes that belong to the given resources."""
     found = []
     status, nodes = document.section("status"), document.section("nodes")
     if status is not None:
@@ -140,7 +139,7 @@ def _told_by_nodes(document: Document, resources: set[str]) -> list[Element]:
 
 
 def _resource_of(attribute: str) -> str:
-    """Return the resource that a node's attribute is about; empty: none."""
+    """Return the resource that a fail count, last-failure or promotion attribute belongs to, or an empty string."""
     for prefix in (FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE):
         if attribute.startswith(prefix):
             return base_name(attribute.removeprefix(prefix).partition("#")[0])

@@ -1,10 +1,10 @@
-"""Access lists: which elements of a document a user may read and write.
+"""Evaluates ACLs to determine which elements of the CIB a user may read and write.
 
-A permission marks the elements that its XPath matches. What holds for an element is told by the nearest marked one
-among itself and those around it: `deny` refuses, `write` allows both, `read` allows to read and leaves open who may
-write. Where nothing is marked up to the root, everything is refused. The order of permissions means nothing.
+A permission marks the elements that its XPath matches. The nearest mark on an element or its ancestors applies: `deny`
+forbids all access, `write` allows reading and writing, and `read` allows reading and inherits write access. Without any
+mark, access is denied. The order of permissions is irrelevant.
 
-Source: Pacemaker's access lists (`acls`, the option enable-acl).
+Source: Pacemaker's ACLs (the `acls` section and the `enable-acl` option).
 """
 
 from __future__ import annotations
@@ -28,60 +28,60 @@ from cib.tree.xml import Element, elements, select_marked
 from cib.upgrade.to_2 import put_into_roles
 
 EXEMPT = frozenset({"", "root", "hacluster"})
-"""Users for whom no list holds: root, the cluster itself, and nobody in particular (what the cluster does)."""
+"""Users to whom ACLs never apply. The empty name is used for the cluster's own writes."""
 _ORDERED = ("node", "primitive", "group", "clone", "master", "bundle")
 
 
 class Subject(msgspec.Struct, frozen=True):
-    """For whom access lists are read: a user, and the groups that the user belongs to."""
+    """A user and the user's groups, for whom ACLs are evaluated."""
 
     user: str
     groups: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, text: str) -> Subject:
-        """Read what `str` writes. Neither names of users nor of groups can contain the separators."""
+        """Parse `user:group,group`. User and group names cannot contain these separators."""
         user, _, groups = text.partition(":")
         return cls(user, tuple(group for group in groups.split(",") if group))
 
     def __str__(self) -> str:
-        """Return `user:group,group`, as requests carry it from node to node."""
+        """Return `user:group,group`, the form used in requests between nodes."""
         return f"{self.user}:{','.join(self.groups)}" if self.groups else self.user
 
 
 _ROLES_FROM = (2, 0)
-"""The version since which all permissions stand in roles."""
+"""The first schema version in which all permissions are defined in roles."""
 _KINDS = {"read": Mark.READ, "write": Mark.WRITE, "deny": Mark.DENY}
 
 
 class Access:
-    """What one user may do in one document. `marks` belong to the document as it was when they were made."""
+    """One user's ACL permissions, evaluated against one version of a document."""
 
     def __init__(self, document: Document, subject: Subject) -> None:
         self.subject = subject
         self.permissions = tuple(dict.fromkeys(_permissions(document, subject)))
-        """What the lists say of the user: kind and XPath."""
+        """The user's permissions, as pairs of kind and XPath."""
         self.listed: Marks = {}
-        """What permissions mark themselves."""
+        """The marks on elements that the permissions match directly."""
         self.marks: Marks = {}
-        """As `listed`, with what tells of denied things denied as well; this is what holds."""
+        """The effective marks: `listed`, plus denials for references to denied elements."""
         self.listed, self.marks = self.marked_in(document)
         lists = document.section("acls")
         self.writes_lists = lists is not None and rights_in(self.listed, lists).write
-        """Whether the user may write the access lists, and so allow himself whatever he wants."""
+        """Whether the user may write the ACL section, and so can obtain any permission."""
 
     @property
     def is_empty(self) -> bool:
-        """Whether no permission names the user, who may do nothing then."""
+        """Whether the user has no permissions at all, and therefore no access."""
         return not self.permissions
 
     @property
     def writes_nothing(self) -> bool:
-        """Whether no permission lets the user write, whatever stands in the document."""
+        """Whether the user has no write permission, regardless of the document's content."""
         return not any(mark is Mark.WRITE for mark, _ in self.permissions)
 
     def marked_in(self, document: Document) -> tuple[Marks, Marks]:
-        """Return `listed` and `marks` of the document as it is now."""
+        """Evaluate the permissions against `document`, and return the direct and the effective marks."""
         listed: Marks = {}
         for mark, xpath in self.permissions:
             for element in select_marked(document.root, xpath):
@@ -91,26 +91,26 @@ class Access:
         return listed, marks
 
     def sees_all(self, document: Document) -> bool:
-        """Whether the user may read whatever could stand in the document: that nothing is denied now is not enough."""
+        """Return whether the user may read everything. Any deny permission counts, even if it matches nothing yet."""
         return self.rights_of(document.root).read and not any(mark is Mark.DENY for mark, _ in self.permissions)
 
     def rights(self, element: Element, inherited: Rights) -> Rights:
-        """Return what holds for an element whose parent has the rights `inherited`."""
+        """Return the user's rights to an element whose parent has the rights `inherited`."""
         return rights_by(self.marks.get(element), inherited)
 
     def rights_of(self, element: Element) -> Rights:
-        """Return what holds for an element of the document."""
+        """Return the user's rights to an element."""
         return rights_in(self.marks, element)
 
     def readable(self, document: Document) -> Document:
-        """Return a copy with what may be read; raises `AccessDeniedError` where that is nothing."""
+        """Return a copy with only the readable elements. Raise `AccessDeniedError` if there are none."""
         copy_ = ReadableCopy(document, self.marks)
         if copy_.is_empty:
             raise self.refusal("read anything of the CIB")
         return copy_.document
 
     def refusal(self, deed: str) -> AccessDeniedError:
-        """Return the error that says that the user may not do something."""
+        """Return the permission error for an action, given as a verb phrase."""
         return AccessDeniedError(
             f"the access lists do not let user {self.subject.user} {deed}",
             ("an administrator sees what is allowed by: cibadmin --query --show-access --user USER",),
@@ -118,17 +118,17 @@ class Access:
 
 
 def are_in_force(document: Document, subject: Subject) -> bool:
-    """Say whether access lists hold for a user: they are enabled, and the user is not exempt."""
+    """Return whether ACLs are enabled and the user is not exempt from them."""
     return subject.user not in EXEMPT and cluster_options(document).enable_acl
 
 
 def access_for(document: Document, subject: Subject) -> Access | None:
-    """Return what limits a user in this document; None: nothing."""
+    """Return the user's permissions in this document, or None if ACLs do not apply."""
     return Access(document, subject) if are_in_force(document, subject) else None
 
 
 def part_for(document: Document, subject: Subject) -> Part | None:
-    """Return what a user is told with the document; None: nothing that could stand in it is hidden from him."""
+    """Return a summary of a restricted user's write access, or None if the user may read everything."""
     access = access_for(document, subject)
     if access is None or access.sees_all(document):
         return None
@@ -148,16 +148,16 @@ def part_for(document: Document, subject: Subject) -> Part | None:
 
 
 def permissions_of(document: Document, subject: Subject) -> Iterator[tuple[str, str]]:
-    """Yield what the lists say of a user, whether they are enabled or not: read, write or deny, and the XPath."""
+    """Yield the kind (read, write or deny) and XPath of each of a user's permissions, even if ACLs are disabled."""
     words = {mark: word for word, mark in _KINDS.items()}
     for mark, xpath in _permissions(document, subject):
         yield words[mark], xpath
 
 
 def may_write_something(document: Document, subject: Subject) -> bool:
-    """Say whether a user's lists let him write anything; yes where the document does not have the lists.
+    """Return whether the user has any write permission. Return True if ACLs do not apply or the section is absent.
 
-    It takes no time: what they match is not looked for.
+    This is cheap because no XPath is evaluated.
     """
     if not are_in_force(document, subject) or document.section("acls") is None:
         return True
@@ -165,9 +165,9 @@ def may_write_something(document: Document, subject: Subject) -> bool:
 
 
 def may_change_status(document: Document, subject: Subject, node: str, resource: str = "") -> bool:
-    """Say whether a user may write what the status says of a node, or of one resource there; empty: of all.
+    """Return whether a user may write the status of a node, or of one resource on that node.
 
-    A resource that the user can't see is none for which that could be said.
+    An empty `node` or `resource` means all of them. The result is False for a resource that is hidden from the user.
     """
     access, status = access_for(document, subject), document.section("status")
     if access is None or status is None:
@@ -197,7 +197,7 @@ def _base_id(history: Element) -> str:
 
 
 def _permissions(document: Document, subject: Subject) -> Iterator[tuple[Mark, str]]:
-    """Yield kind and XPath of all permissions of a user's own entries and of those of the groups."""
+    """Yield the kind and XPath of every permission of the user and the user's groups."""
     section = document.section("acls")
     if section is None:
         return
@@ -219,7 +219,7 @@ def _permissions(document: Document, subject: Subject) -> Iterator[tuple[Mark, s
 
 
 def _xpath_of(permission: Element) -> str:
-    """Return what a permission is for; empty where it does not say."""
+    """Return the XPath that a permission applies to, or an empty string if it has no target."""
     get = permission.get
     if xpath := get("xpath"):
         return xpath

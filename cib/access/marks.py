@@ -1,4 +1,4 @@
-"""What permissions say of the elements of a document, and what follows for an element from those around it."""
+"""ACL marks (read, write, deny) on CIB elements, and the inheritance of rights from ancestors."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from cib.tree.xml import Element
 
 
 class Mark(IntFlag):
-    """What permissions say of the elements that they match; several may match one."""
+    """The kinds of ACL permission that match an element. Several can match at once."""
 
     READ = 1
     WRITE = 2
@@ -20,13 +20,13 @@ Marks: TypeAlias = dict[Element, Mark]
 
 
 class Rights(NamedTuple):
-    """What a user may do with an element."""
+    """Whether a user may read and write an element."""
 
     read: bool
     write: bool
 
     def exceed(self, others: Rights) -> bool:
-        """Say whether something is allowed here that is not allowed there."""
+        """Return whether these rights allow something that `others` does not."""
         return (self.read and not others.read) or (self.write and not others.write)
 
 
@@ -34,7 +34,7 @@ NOTHING = Rights(read=False, write=False)
 
 
 def rights_by(mark: Mark | None, inherited: Rights) -> Rights:
-    """Return what holds for an element with this mark, whose parent has the rights `inherited`."""
+    """Return the rights to an element with the given mark, whose parent has the rights `inherited`."""
     if mark is None:
         return inherited
     if Mark.DENY in mark:
@@ -43,7 +43,7 @@ def rights_by(mark: Mark | None, inherited: Rights) -> Rights:
 
 
 def rights_in(marks: Marks, element: Element) -> Rights:
-    """Return what holds for an element where it stands."""
+    """Return the rights to an element, from the marks on it and its ancestors."""
     rights = NOTHING
     for step in (*reversed(list(element.iterancestors())), element):
         rights = rights_by(marks.get(step), rights)

@@ -1,4 +1,4 @@
-"""What somebody is told of his own rights who may not read everything, and so perhaps not the lists either."""
+"""A summary of a restricted user's own write access, for users who may be unable to read the ACLs."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ OPTIONS, CONSTRAINTS, STATUS = "/crm_config", "/constraints", "/status"
 
 
 class Part(msgspec.Struct, frozen=True):
-    """Goes with a document of which access lists may hide something."""
+    """Accompanies an ACL-filtered document and lists the objects that the user may write."""
 
     writes: tuple[str, ...] = ()
-    """Where he may write anything: ids of resources, names of nodes, and sections with a slash before them.
+    """Objects that the user may write at least in part: resource ids, node names, and sections as `/SECTION`.
 
     `/status/NODE` means that the user may write the whole status of that node.
     """

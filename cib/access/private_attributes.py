@@ -1,4 +1,4 @@
-"""Who may read and change private attributes: whoever might if they stood in the status, as transient ones do."""
+"""ACL checks for private node attributes, which are treated as if they were transient attributes in the CIB."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from cib.values.attribute_names import attribute_id
 
 
 def rights_to(document: Document, subject: Subject, attributes: Sequence[tuple[str, str, str]]) -> list[Rights]:
-    """Return a user's rights to each attribute, given by the id of its node, its name and its value.
+    """Return a user's rights to each attribute, given as (node id, name, value).
 
-    Raises `CostlyExpression` where a permission is one.
+    Raise `CostlyExpression` if a permission's XPath is too expensive to evaluate.
     """
     if not attributes or not are_in_force(document, subject):
         return [Rights(read=True, write=True)] * len(attributes)
@@ -25,7 +25,7 @@ def rights_to(document: Document, subject: Subject, attributes: Sequence[tuple[s
 
 
 def _entered(document: Document, node_id: str, name: str, value: str) -> Element | None:
-    """None where it could not stand there."""
+    """Insert an attribute into the status section and return its element, or None if that is impossible."""
     status = document.section("status")
     if status is None:
         return None
@@ -37,4 +37,4 @@ def _entered(document: Document, node_id: str, name: str, value: str) -> Element
     try:
         return add_element(content, "nvpair", id=attribute_id(set_id, name), name=name, value=value)
     except ValueError:
-        return None  # characters that XML has not
+        return None  # The name or value contains characters that XML forbids.

@@ -1,4 +1,4 @@
-"""A copy of what a user may read of a document, which remembers what its elements are copies of."""
+"""An ACL-filtered copy of a document that can map its elements back to the originals."""
 
 from __future__ import annotations
 
@@ -10,13 +10,14 @@ from cib.tree.xml import Element, is_comment, name_of, new_element, shell_of
 
 
 class ReadableCopy:
-    """Of elements that may not be read and are around others that may, only name and id are there.
+    """A copy of a document with only the elements that a user may read.
 
-    Everything is copied and what may not be read taken out again: that is several times as quick as to copy what may.
+    A hidden ancestor of a readable element keeps only its tag and id. The whole document is copied and then pruned,
+    which is several times faster than copying selectively.
     """
 
     def __init__(self, document: Document, marks: Marks, *, without: str = "", remembering: bool = False) -> None:
-        """`without`: a child of `cib` that is not looked at. Only a copy that is `remembering` knows its originals."""
+        """Build the copy, omitting the child of `cib` named by `without`. `remembering` enables `originals`."""
         self._marks = marks
         self._around: set[Element] = set()
         for element in marks:
@@ -32,13 +33,13 @@ class ReadableCopy:
             for shown, child in zip(root, copied, strict=True):
                 self._originals.update(zip(shown.iter(), child.iter(), strict=True))
         self.bare: set[Element] = set()
-        """Of which elements of the document nothing but name and id is in the copy."""
+        """Original elements of which the copy shows only the tag and id."""
         self.is_empty = not self._prune(document.root, copied, root, NOTHING)
-        """Whether nothing may be read; the document is then a bare `cib`."""
+        """Whether nothing is readable. The copy is then an empty `cib` element."""
         self.document = Document(root)
 
     def _prune(self, element: Element, children: list[Element], shown: Element, inherited: Rights) -> bool:
-        """Take what may not be read out of the copy of an element; returns whether anything is left."""
+        """Remove hidden content from `shown`, the copy of `element`. Return whether anything readable remains."""
         rights = rights_by(self._marks.get(element), inherited)
         if not rights.read:
             self.bare.add(element)
@@ -57,7 +58,7 @@ class ReadableCopy:
         return rights.read or len(shown) > 0
 
     def open_way(self, section: Element) -> None:
-        """Let a section and what it stands in be there, be it without attributes and children: each document has it."""
+        """Add a hidden section and its ancestors to the copy as empty elements. Their existence is not a secret."""
         parent = self.document.root
         for original in reversed([section, *section.iterancestors()][:-1]):
             shown = parent.find(name_of(original))
@@ -69,5 +70,5 @@ class ReadableCopy:
             parent = shown
 
     def originals(self) -> dict[Element, Element]:
-        """Return for each element and comment of the copy, as long as it is unchanged, the one that it was made of."""
+        """Map each element and comment of the copy to its original. Call this before editing the copy."""
         return {shown: self._originals[shown] for shown in self.document.root.iter()}

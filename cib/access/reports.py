@@ -1,4 +1,4 @@
-"""What a limited user is told of a configuration that would not be valid: nothing that he may not read."""
+"""Filters validation errors so that they reveal nothing that the ACLs hide from a user."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ _OF_OTHERS = "what is wrong stands where user {} may not read"
 
 
 def told_to(subject: Subject, document: Document, requests: Sequence[Request], error: SchemaError) -> SchemaError:
-    """Return the error as a user may know it, who asked for these requests to the document.
+    """Return a validation error with only the reports that the requesting user may see.
 
-    Whoever may not read everything is told what names only values that he could read or that he gave.
+    A restricted user sees a report only if all values in it are readable or came from the user's own requests.
     """
     access = access_for(document, subject)
     if access is None or access.sees_all(document):
@@ -45,7 +45,7 @@ def _words(root: Element) -> Iterator[str]:
 
 
 def _without_others(report: Report) -> Report:
-    """Return a report without what it says of another element than its own, and without the place in the document."""
+    """Return a report without its line number and without details about other elements."""
     text = report.text
     if report.code == "id.duplicate":
         text = f"the id '{report.value}' is taken"
@@ -57,5 +57,5 @@ def _without_others(report: Report) -> Report:
 
 def _mentioned(report: Report) -> set[str]:
     words = {report.value, report.id, report.element, report.attribute} - {""}
-    # What libxml2 itself says has no form that we know.
+    # Messages from libxml2 are free text and may contain any value.
     return words | ({report.text} if report.code == "schema.invalid" else set())

@@ -1,5 +1,5 @@
-"""What can be set in a configuration: each option once, with its kind, its default in force and what it is for.
+"""Definitions of all configuration options, with their types, defaults and descriptions.
 
-Checks, policy engine, controller, shell, completion and tools read it here. A new option begins with an entry, and
-whoever heeds it reads its value through `in_force`. `objects` has the elements that they are set in.
+The checks, scheduler, controller, shell, tools and reference manual all use these definitions. To add an option, define
+it here and read its value through `in_force`. `objects` lists the kinds of configuration object.
 """

@@ -1,4 +1,4 @@
-"""What the parts of a bundle take.
+"""Options of a bundle's container, network, port mappings and storage mappings.
 
 Source: Pacemaker Explained, "Bundles".
 """
@@ -40,4 +40,4 @@ BUNDLE_OPTIONS = {
         Setting("options", "string", "", "of the mount, such as ro"),
     ),
 }
-"""By the word that opens the part."""
+"""The options of each bundle component, keyed by its XML tag."""

@@ -1,4 +1,4 @@
-"""Cluster options: names and types are Pacemaker's.
+"""Definitions of the cluster options, with Pacemaker's names and types.
 
 Source: Pacemaker Explained, "Cluster options".
 """
@@ -298,4 +298,4 @@ CLUSTER_OPTIONS = (
     ),
 )
 OPTION_BY_NAME = by_name(CLUSTER_OPTIONS)
-"""By all names, those of before included."""
+"""The cluster options, keyed by current and former names."""

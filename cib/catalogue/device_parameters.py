@@ -1,4 +1,4 @@
-"""Parameters that all fencing devices have beside those of their agents.
+"""Parameters that every fence device accepts in addition to those of its agent.
 
 Source: Pacemaker Explained, "Special Meta-Attributes for Fencing Resources".
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 from cib.catalogue.setting import Setting
 
 _ACTIONS = dict.fromkeys(("reboot", "off", "on"), "60s") | dict.fromkeys(("list", "monitor", "status"), "20s")
-"""With how long each may take."""
+"""The default timeout of each fence agent action."""
 DEVICE_PARAMETERS = (
     Setting(
         "pcmk_host_list",

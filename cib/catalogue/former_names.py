@@ -1,4 +1,4 @@
-"""Names that options had before pacemaker-3.0 and 4.0, and what became of them."""
+"""Option names from schemas before pacemaker-3.0 and pacemaker-4.0, and their replacements."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ CLUSTER_NAMES = {
     **{name: name.replace("_", "-") for name in _WITH_UNDERSCORES},
     "transition_idle_timeout": "cluster-delay",
 }
-"""Cluster options by the names that they had before pacemaker-3.0."""
+"""Maps cluster option names from before pacemaker-3.0 to their replacements."""
 CLUSTER_NAMES_OF_3 = {
     "crmd-finalization-timeout": "join-finalization-timeout",
     "crmd-integration-timeout": "join-integration-timeout",
     "crmd-transition-delay": "transition-delay",
 }
-"""Cluster options by the names that they had before pacemaker-4.0."""
+"""Maps cluster option names from before pacemaker-4.0 to their replacements."""
 
 TO_DEFAULTS = {
     "default-action-timeout": ("op_defaults", "timeout"),
@@ -27,7 +27,7 @@ TO_DEFAULTS = {
     "is-managed-default": ("rsc_defaults", "is-managed"),
     "is_managed_default": ("rsc_defaults", "is-managed"),
 }
-"""Cluster options that are defaults now: the section, and the name there."""
+"""Maps former cluster options to the defaults section and attribute that replace them."""
 
 DROPPED_CLUSTER_OPTIONS = frozenset(
     {
@@ -36,21 +36,24 @@ DROPPED_CLUSTER_OPTIONS = frozenset(
     }
 )  # fmt: skip
 FORMER_STACKS = frozenset({"heartbeat", "openais", "classic openais", "classic openais (with plugin)", "cman"})
-"""Values of `cluster-infrastructure` that no version from 3.0 on knows."""
+"""Values of `cluster-infrastructure` that were removed in schema 3.0."""
 
 ISOLATION = frozenset({"isolation", "isolation-host", "isolation-instance", "isolation-wrapper"})
-"""Meta attributes that put a resource into a container, before there were bundles."""
+"""Meta attributes that ran a resource in a container before bundles existed."""
 
 OPERATION_ATTRIBUTES = frozenset(
     {"interval-origin", "start-delay", "enabled", "on-fail", "record-pending", "role", "timeout"}
 )
-"""What was accepted as a parameter of an operation although it says how the operation is carried out."""
+"""Operation meta attributes that old schemas also accepted as instance attributes."""
 
 _FENCING_COMMANDS = tuple(f"pcmk_{action}_cmd" for action in ("list", "monitor", "off", "on", "reboot", "status"))
 
 
 def fencing_parameter(name: str, value: str) -> tuple[str, str] | None:
-    """Return present name and value of a fencing device's parameter: empty where it is gone, None where it stays."""
+    """Translate an obsolete fence device parameter to its current name and value.
+
+    Return empty strings if the parameter was removed, or None if it needs no translation.
+    """
     if name in _FENCING_COMMANDS:
         return name.removesuffix("_cmd") + "_action", value
     if name == "pcmk_arg_map":

@@ -1,4 +1,4 @@
-"""What holds for each cluster option: its value, by whichever name, or the default of the catalogue."""
+"""The effective value of each cluster option: the value configured under any of its names, or else the default."""
 
 from __future__ import annotations
 
@@ -9,28 +9,28 @@ from cib.values.scalars import boolean_or, interval_ms_or, is_true, leading_inte
 
 
 class OptionsInForce:
-    """Reads options out of the values that are set. One that is not valid counts as not set."""
+    """Typed access to cluster options. An unset or invalid option has its default value."""
 
     def __init__(self, values: Mapping[str, str]) -> None:
         self._values = values
 
     def text(self, name: str) -> str:
-        """Return the value as it stands, or the default."""
+        """Return the option's unparsed value, or its default."""
         option = OPTION_BY_NAME[name]
         found = (self._values.get(each) for each in option.names)
         return next((value for value in found if value is not None), option.default)
 
     def flag(self, name: str) -> bool:
-        """Return a truth value."""
+        """Return the value of a boolean option."""
         return boolean_or(self.text(name), is_true(OPTION_BY_NAME[name].default))
 
     def word(self, name: str) -> str:
-        """Return one of the words that the option knows, in small letters."""
+        """Return the value of an enumerated option, in lower case."""
         option, value = OPTION_BY_NAME[name], self.text(name).lower()
         return value if value in option.words or value in option.old_words else option.default
 
     def milliseconds(self, name: str) -> int:
-        """Return a duration."""
+        """Return the value of a duration option in milliseconds."""
         return interval_ms_or(self.text(name), interval_ms_or(OPTION_BY_NAME[name].default))
 
     def seconds(self, name: str) -> int:
@@ -38,14 +38,13 @@ class OptionsInForce:
         return milliseconds_to_seconds(self.milliseconds(name))
 
     def duration(self, name: str) -> str:
-        """Return the text of a duration as configured, where it is one."""
+        """Return a duration option as text, or its default if the value is invalid."""
         text = self.text(name)
         return text if interval_ms_or(text, -1) >= 0 else OPTION_BY_NAME[name].default
 
     def integer(self, name: str) -> int:
-        """Return a whole number; INFINITY is the one that it is for scores."""
+        """Return the value of an integer option. INFINITY has the same numeric value as in scores."""
         return score_or(self.text(name), leading_integer(OPTION_BY_NAME[name].default) or 0)
 
     def score(self, name: str) -> int:
-        """Return a score."""
         return score_or(self.text(name), score_or(OPTION_BY_NAME[name].default))

@@ -1,4 +1,4 @@
-"""The elements of a configuration that people make and name: where each lives, and what it refers to."""
+"""The kinds of configuration object (resources, constraints and so on), with their CIB sections and references."""
 
 from __future__ import annotations
 
@@ -6,22 +6,22 @@ from typing import NamedTuple
 
 
 class ObjectKind(NamedTuple):
-    """One such element."""
+    """The properties of one kind of configuration object, such as a group or a location constraint."""
 
     keyword: str
-    """What its line in the shell begins with."""
+    """The keyword that defines such an object in `crm configure`."""
     heading: str
-    """What stands above a list of them."""
+    """The heading for a list of such objects."""
     section: str
-    """Empty: it is a section itself."""
+    """The CIB section that contains the object. Empty if the object is itself a section."""
     rank: int
-    """`configure show` prints lower ones first."""
+    """The sort order in `configure show`, lowest first."""
     refers_by: tuple[str, ...] = ()
-    """Its attributes that name a resource or a template."""
+    """The attributes that refer to a resource or template."""
     members: str = ""
-    """The elements that it is there for."""
+    """The tag of the object's members, if it is a container."""
     least: int = 1
-    """How many of those it takes."""
+    """The minimum number of members."""
 
 
 OBJECTS = {
@@ -47,12 +47,12 @@ OBJECTS = {
     "acl_user": ObjectKind("user", "Access: users of earlier versions", "acls", 16),
     "alert": ObjectKind("alert", "Alerts", "alerts", 17),
 }
-"""By their tags."""
+"""The object kinds, keyed by XML tag."""
 DEFAULTS = {"rsc_defaults": 13, "op_defaults": 14}
-"""The sections whose `meta_attributes` are objects, each with its rank; its name is their keyword."""
+"""The sort order of the defaults sections. Their `meta_attributes` sets are objects, with the section as keyword."""
 CONSTRAINTS = tuple(tag for tag, kind in OBJECTS.items() if kind.section == "constraints")
 
 
 def section_of(tag: str) -> str:
-    """Where an element lives; empty where that does not follow from its tag."""
+    """Return the CIB section for elements with this tag, or an empty string if the tag does not determine it."""
     return OBJECTS[tag].section if tag in OBJECTS else ""

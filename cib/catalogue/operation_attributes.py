@@ -33,4 +33,4 @@ OPERATION_ATTRIBUTES = (
     Setting("record-pending", "boolean", "true", "tell that it is under way"),
 )
 NO_DEFAULTS = ("interval", "role", "enabled")
-"""They say which operations there are, and so count only on an operation itself: not in `op_defaults`."""
+"""Attributes that define which operations exist. They are ignored in `op_defaults`."""

@@ -1,4 +1,4 @@
-"""What is wrong with a value, told by the kind of the setting."""
+"""Validates the value of a setting against the setting's type."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ _BY_FORM = {
 
 
 def any_of(words: Iterable[str]) -> str:
-    """`a, b or c`."""
+    """Join words in the form `a, b or c`."""
     *most, last = words
     return f"{', '.join(most)} or {last}" if most else last
 
 
 def problem(setting: Setting, value: str) -> str:
-    """Return what is expected instead of a value; empty when it is right."""
+    """Return a description of the expected format if the value is invalid, or else an empty string."""
     parse = _BY_PARSER.get(setting.kind)
     if parse is not None:
         try:

@@ -61,7 +61,7 @@ RESOURCE_META = (
         old_words=("Master", "Slave"),
     ),
 )
-"""Those of every resource."""
+"""Meta attributes that apply to every resource."""
 CLONE_META = (
     Setting("clone-max", "nonnegative_integer", "", "how many instances there are (one for each node)"),
     Setting("clone-min", "nonnegative_integer", "0", "how many must run before what is ordered after it may start"),
@@ -81,13 +81,13 @@ CLONE_META = (
         "promoted-node-max", "nonnegative_integer", "1", "how many of them on one node", older=("master-node-max",)
     ),
 )
-"""Those of clones besides."""
+"""Additional meta attributes of clones."""
 GROUP_META = (
     Setting("collocated", "boolean", "true", "keep the members on one node", deprecated=True),
     Setting("ordered", "boolean", "true", "start the members one after the other", deprecated=True),
 )
-"""Those of groups besides."""
+"""Additional meta attributes of groups."""
 DEVICE_META = (Setting("provides", "string", "", "unfencing: nodes need the device before they start anything"),)
-"""Those of fencing devices besides."""
+"""Additional meta attributes of fence devices."""
 META_BY_NAME = by_name((*RESOURCE_META, *CLONE_META, *GROUP_META, *DEVICE_META))
-"""All of them, by all their names."""
+"""All meta attributes, keyed by current and former names."""

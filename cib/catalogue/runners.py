@@ -1,6 +1,6 @@
-"""What Pacekeeper can run: the one list of it, for the policy engine, the checks of a configuration and the tools.
+"""Determines which resource classes Pacekeeper supports, for the scheduler, the configuration checks and the tools.
 
-Everything else that Pacemaker's configuration knows may stand in a document, is told of, and is left alone.
+A configuration may contain resources of Pacemaker's other classes. They are reported but not managed.
 """
 
 from __future__ import annotations
@@ -10,23 +10,23 @@ from ipc.agent_classes import RUN
 from ipc.version import NAME
 
 VERSION_ENDING = f"-{NAME}"
-"""Of `dc-version`, where `cluster-infrastructure` says corosync, as it does in Pacemaker's clusters."""
+"""The suffix of `dc-version` that identifies Pacekeeper when `cluster-infrastructure` is corosync."""
 
 
 def why_not_run(standard: str | None) -> str:
-    """Return why nothing runs agents of this class; empty where there is a runner for them."""
+    """Return the reason why agents of this class cannot run, or an empty string if the class is supported."""
     if not standard or standard in RUN:
         return ""
     return f"Pacekeeper does not run class {standard}"
 
 
 def sentence(resource: str, why: str) -> str:
-    """Return what people are told of a resource that is left alone."""
+    """Return the message for an unsupported resource. Released versions match the words `is not run`."""
     return f"{resource} is not run: {why}"
 
 
 def is_of_pacekeeper(root: Element) -> bool:
-    """Say whether a `cib` element is that of a cluster that Pacekeeper runs, or a copy of it."""
+    """Return whether a `cib` element comes from a Pacekeeper cluster."""
     configuration = root.find("configuration")
     section = configuration.find("crm_config") if configuration is not None else None
     return section is not None and any(

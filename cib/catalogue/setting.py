@@ -1,4 +1,4 @@
-"""The entry of the catalogue."""
+"""The `Setting` type, which describes one configuration option."""
 
 from __future__ import annotations
 
@@ -8,42 +8,45 @@ import msgspec
 
 
 class Setting(msgspec.Struct, frozen=True):
-    """Something that can be set by name."""
+    """The definition of a named option: its type, default and description.
+
+    `short` is one sentence without the final full stop. `more` holds any further sentences.
+    """
 
     name: str
     kind: str
     """boolean, duration, integer, nonnegative_integer, percentage, port, score, select, string, time_of_day, timeout or
     version."""
     default: str
-    """What holds where nothing else is set. Empty: nothing."""
+    """The value that applies if the option is not set. Empty if there is none."""
     short: str
     more: str = ""
     words: tuple[str, ...] = ()
-    """All values of a `select`."""
+    """The allowed values of a `select` option."""
     old_words: tuple[str, ...] = ()
-    """Values that are still understood."""
+    """Obsolete values that are still accepted."""
     older: tuple[str, ...] = ()
-    """Names that it had before; they count where it is not set by the present one."""
+    """Former names, which apply unless the option is set under its current name."""
     advanced: bool = False
     deprecated: bool = False
     generated: bool = False
-    """The cluster writes it itself."""
+    """Whether the cluster sets the option itself."""
     private: bool = False
-    """A mark that a program leaves for itself: nobody sets it, and no list of options shows it."""
+    """Whether the option is internal bookkeeping, and so omitted from option lists."""
     ignored: str = ""
-    """Why it has no effect here (`without_effect`); empty: it has one, which tests/unit/options shows."""
+    """The reason why Pacekeeper ignores the option. If empty, tests/unit/options must demonstrate its effect."""
 
     @property
     def names(self) -> tuple[str, ...]:
-        """All names under which it may stand, the present one first."""
+        """All names of the option, starting with the current one."""
         return (self.name, *self.older)
 
 
 def without_effect(setting: Setting, why: str) -> Setting:
-    """Return a setting of Pacemaker's that has no meaning here, and says so wherever it is described."""
+    """Mark a Pacemaker option as ignored by Pacekeeper, and put the reason in its description."""
     return msgspec.structs.replace(setting, more=f"Accepted, and without effect here: {why}.", ignored=why)
 
 
 def by_name(settings: Iterable[Setting]) -> dict[str, Setting]:
-    """Return the settings by all their names."""
+    """Index settings by their current and former names."""
     return {name: setting for setting in settings for name in setting.names}

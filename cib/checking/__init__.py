@@ -1,1 +1,1 @@
-"""What is wrong with a configuration that is valid; `cib.checks` is the door."""
+"""Semantic checks of a schema-valid configuration. The entry point is `cib.checks`."""

@@ -1,7 +1,7 @@
-"""Constraints that contradict each other, so that a resource runs nowhere, and conditions that the cluster can't keep.
+"""Detects contradictory constraints that leave a resource without a node, and requirements that cannot be met.
 
-Only what holds on every node and at all times is looked at: plain locations and colocations between two resources. What
-rules, sets and scores decide together, the policy engine tells (`crm_simulate`, `crm_resource --why`).
+Only unconditional constraints are checked: locations without rules, and colocations of two resources. The combined
+effect of rules, sets and scores needs the scheduler (`crm_simulate`, `crm_resource --why`).
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _ROLES = ("role", "rsc-role", "with-rsc-role")
 
 
 def check_placement(document: Document, options: ClusterOptions) -> Iterable[Report]:
-    """Return warnings in document order, by kind."""
+    """Yield placement warnings, grouped by kind and in document order."""
     resources, constraints = document.section("resources"), document.section("constraints")
     if resources is None or constraints is None:
         return
@@ -55,7 +55,7 @@ def _check_requirements(document: Document) -> Iterable[Report]:
 
 
 def _plain_colocations(constraints: Element) -> list[Element]:
-    """Return colocations between two resources whatever their roles are."""
+    """Return the two-resource colocations that specify neither a role nor a node attribute."""
     found = constraints.iterchildren("rsc_colocation")
     return [
         each
@@ -67,7 +67,7 @@ def _plain_colocations(constraints: Element) -> list[Element]:
 
 
 def _check_pairs(constraints: Element) -> Iterable[Report]:
-    """Two resources that have to be together, and must not be."""
+    """Report pairs of resources that are both required and forbidden to run on the same node."""
     together: dict[frozenset[str | None], Element] = {}
     apart: dict[frozenset[str | None], Element] = {}
     for colocation in _plain_colocations(constraints):
@@ -86,7 +86,7 @@ def _check_pairs(constraints: Element) -> Iterable[Report]:
 
 
 def _check_bans(document: Document, resources: Element, constraints: Element) -> Iterable[Report]:
-    """Resources that are banned from all nodes, or from all where the one is that they have to be with."""
+    """Report resources, and pairs of colocated resources, that are banned from every node."""
     nodes = document.section("nodes")
     names = {each.get("uname", "") for each in nodes.iterchildren("node")} if nodes is not None else set()
     if not names or _has_guests(resources):
@@ -111,17 +111,17 @@ def _check_bans(document: Document, resources: Element, constraints: Element) ->
 
 
 def _has_guests(resources: Element) -> bool:
-    """Whether there are nodes that the section `nodes` need not name."""
+    """Return whether resources define remote, guest or bundle nodes, which the `nodes` section need not list."""
     remote = any(each.get("type") == "remote" for each in resources.iterdescendants("primitive"))
     named = any(each.get("name") == "remote-node" for each in resources.iterdescendants("nvpair"))
     return remote or named or resources.find("bundle") is not None
 
 
-# Colocations in a circle: resources that each follow another.
+# Colocation loops
 
 
 def colocation_loops(constraints: Element) -> list[list[Element]]:
-    """Return the circles among mandatory colocations of two resources, whatever their roles: those of each."""
+    """Return the cycles among mandatory two-resource colocations without roles, each as a list of constraints."""
     following: dict[str, list[tuple[str, Element]]] = {}
     for colocation in constraints.iterchildren("rsc_colocation"):
         one, other = colocation.get("rsc"), colocation.get("with-rsc")
@@ -141,7 +141,7 @@ def _circles(after: dict[str, list[tuple[str, Element]]]) -> list[list[Element]]
 
 
 def _circles_from(start: str, after: dict[str, list[tuple[str, Element]]], done: set[str]) -> list[list[Element]]:
-    """Walk in depth from one resource; every step back onto the path that led here closes a circle."""
+    """Return the cycles found by a depth-first search from the resource `start`."""
     found: list[list[Element]] = []
     path: list[Element] = []
     names = [start]

@@ -1,9 +1,8 @@
-"""Resources that wait for each other, so that none of them ever starts.
+"""Detects ordering loops, in which resources wait for each other and none can start.
 
-Each resource has a moment at which its start begins and one at which it is done, a promotion likewise. Groups order
-their members, whoever contains others is done when they are, and orders tie the end of one to the beginning of another.
-Every kind of order holds where both are to start, as they are when the cluster does: the optional ones, and those that
-only keep two starts from being done at once.
+The graph has one vertex for the beginning and one for the end of each start and promotion. A group orders its members,
+a parent finishes when its children do, and an order constraint links one action's end to another's beginning. Optional
+and Serialize constraints are included, because they apply whenever both resources start, as they do at cluster startup.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from cib.tree.xml import Element
 from cib.values.scalars import boolean_or
 
 Moment = tuple[str, str]
-"""A resource, and what of it happens: start or promote, or the end of it with a dot behind."""
+"""A graph vertex: a resource id and `start` or `promote`. A trailing dot denotes the end of the action."""
 _ACTIONS = ("start", "promote")
 _CONTAINERS = frozenset({"group", "clone", "master"})
 _RESOURCES = _CONTAINERS | {"primitive", "bundle"}
@@ -26,19 +25,19 @@ _SERIAL = "serialize"
 
 
 class Wait(msgspec.Struct, frozen=True):
-    """Something waits for a resource, because of an order constraint or a group."""
+    """An edge of the ordering graph: the event `then` waits for `resource`."""
 
     resource: str
     then: Moment
     cause: Element | None
-    """None: that one contains the other says it."""
+    """The order constraint or group that causes the wait. None for an implicit ordering."""
 
 
 Waits = dict[Moment, list[Wait]]
 
 
 def start_loops(resources: Element, constraints: Element, tags: Element | None) -> list[list[Wait]]:
-    """Return loops, each with its waits in their order: without one order of each there is no loop left."""
+    """Return the ordering loops as lists of edges. Removing the first constraint of each list breaks all loops."""
     orders = list(constraints.iterchildren("rsc_order"))
     if not orders:
         return []
@@ -63,7 +62,7 @@ def _add(waits: Waits, before: Moment, then: Moment, cause: Element | None = Non
 
 
 def _inside(waits: Waits, resource: Element) -> None:
-    """What follows from the resource itself: an end comes after a beginning, a promotion after the start."""
+    """Add a resource's implicit orderings: begin before end, start before promote, and those of its members."""
     name = resource.get("id", "")
     _add(waits, (name, "start"), (name, "start."))
     _add(waits, (name, "start."), (name, "promote"))
@@ -86,7 +85,7 @@ def _is_ordered(group: Element) -> bool:
 
 
 class _Names:
-    """What the ids in constraints stand for."""
+    """Resolves the ids in constraints to resources and resource sets."""
 
     def __init__(self, resources: Element, constraints: Element, tags: Element | None) -> None:
         self._constraints = constraints
@@ -103,27 +102,27 @@ class _Names:
             self._members[tag.get("id", "")] = [each.get("id", "") for each in tag.iterchildren("obj_ref")]
 
     def resources(self, identifier: str) -> list[str]:
-        """The resources that an id means: those of a tag or template, else the one that has it."""
+        """Return the resources that an id refers to, expanding tags and templates."""
         return self._members.get(identifier, [identifier])
 
     def has_no_order(self, first: str, then: str) -> bool:
-        """Whether an order means nothing: of a resource behind itself, or of one behind what it is in."""
+        """Return whether an ordering is ignored because it puts a resource after itself or its own ancestor."""
         return first == then or (first, then) in self._inside
 
     def set(self, found: Element) -> Element:
-        """The set itself, or the one that it refers to."""
+        """Return a resource set, following its `id-ref` if it has one."""
         reference = found.get("id-ref")
         sets = self._constraints.iterdescendants("resource_set") if reference is not None else ()
         return next((each for each in sets if each.get("id") == reference), found)
 
 
 class _Stage(msgspec.Struct, frozen=True):
-    """What an order has between two others: the resources of a set."""
+    """One step of an order constraint: a resource set, or the `first` or `then` resources."""
 
     members: list[str]
     action: str
     is_ordered: bool
-    """Whether the resources follow each other."""
+    """Whether the members start sequentially."""
 
 
 def _stages(order: Element, named: _Names) -> Iterator[_Stage]:
@@ -141,7 +140,7 @@ def _stages(order: Element, named: _Names) -> Iterator[_Stage]:
 
 
 def _pairs(order: Element, named: _Names) -> Iterator[tuple[str, str, str, str]]:
-    """Yield what comes first, its action, what comes then, and that one's action."""
+    """Yield (first resource, first action, then resource, then action) for each ordering in a constraint."""
     before = _Stage([], "start", is_ordered=False)
     for stage in _stages(order, named):
         for one, other in pairwise(stage.members if stage.is_ordered else ()):
@@ -152,7 +151,7 @@ def _pairs(order: Element, named: _Names) -> Iterator[tuple[str, str, str, str]]
 
 
 def _loop(waits: Waits) -> list[Wait]:
-    """Return the waits with a cause along a shortest loop through some order; nothing where there is none."""
+    """Return the explicit edges of a shortest loop through some order constraint, or an empty list."""
     left = _on_or_behind_loops(waits)
     for before in waits:
         for wait in waits[before] if before in left else ():
@@ -166,7 +165,7 @@ def _is_order(cause: Element | None) -> bool:
 
 
 def _on_or_behind_loops(waits: Waits) -> set[Moment]:
-    """Return the moments that never come."""
+    """Return the events that can never occur because they are in a loop or depend on one."""
     awaited = Counter(wait.then for each in waits.values() for wait in each)
     left = {*waits, *awaited}
     coming = [moment for moment in waits if not awaited[moment]]
@@ -181,7 +180,7 @@ def _on_or_behind_loops(waits: Waits) -> set[Moment]:
 
 
 def _way(waits: Waits, start: Moment, end: Moment) -> list[Wait] | None:
-    """Return the shortest way from one moment to another; None where there is none."""
+    """Return the shortest path between two events, or None if there is none."""
     ways: dict[Moment, list[Wait]] = {start: []}
     pending = deque([start])
     while pending and end not in ways:
@@ -194,7 +193,7 @@ def _way(waits: Waits, start: Moment, end: Moment) -> list[Wait] | None:
 
 
 def described(loop: list[Wait]) -> str:
-    """Who waits for whom, and why, in words."""
+    """Return the warning text for an ordering loop, naming its resources and constraints."""
     names = ", ".join(dict.fromkeys(wait.resource for wait in loop))
     causes = [wait.cause for wait in loop if wait.cause is not None]
     whys = dict.fromkeys(f"{'group ' * (each.tag == 'group')}{each.get('id')}" for each in causes)

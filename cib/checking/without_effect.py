@@ -1,4 +1,4 @@
-"""Settings that are accepted and do nothing here. They are told to whoever sets them, and are no fault of a cluster."""
+"""Warns a user who sets an option that Pacekeeper accepts but ignores. Such options are not health problems."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _PLACES = (
 
 
 def without_effect(root: Element) -> Iterator[Report]:
-    """Yield a warning for each such setting of a `cib`."""
+    """Yield a warning for each ignored setting in a `cib` element."""
     for place, reasons in _PLACES:
         for pair in root.iterfind(f"configuration/{place}/nvpair"):
             name = pair.get("name", "")
