@@ -81,13 +81,19 @@ def _check_options(document: Document, options: ClusterOptions) -> Iterable[Repo
         option = OPTION_BY_NAME.get(CLUSTER_NAMES_OF_3.get(name, name))
         expected = problem(option, value) if option is not None else ""
         if expected:
-            text = f"option {name} has the value '{value}', expected {expected}; its default is used"
+            text = f"option {name} has the value '{value}', expected {expected}. The default is used instead"
             yield _report("option.value", "error", text, pair)
         elif option is not None and name != option.name and options.values.get(option.name, value) != value:
-            text = f"option {name}={value} counts for nothing: {option.name}, its present name, is set as well"
+            text = (
+                f"option {name}={value} is ignored because it is also set under its current name, "
+                f"{option.name}. Remove it with 'crm_attribute --type crm_config --name {name} --delete'"
+            )
             yield _report("option.twice", "warning", text, pair)
         elif name == "remove-after-stop" and boolean_or(value, default=False):
-            text = "option remove-after-stop is deprecated, and later versions of Pacemaker drop it"
+            text = (
+                "option remove-after-stop is deprecated. Remove it with 'crm_attribute --type crm_config "
+                "--name remove-after-stop --delete'"
+            )
             yield _report("option.deprecated", "warning", text, pair)
         parent = pair.getparent()
         # Tools store their own options in other property sets. Those are not cluster options.
@@ -95,10 +101,13 @@ def _check_options(document: Document, options: ClusterOptions) -> Iterable[Repo
         if own and name and option is None and not name.startswith(_OF_AGENTS):
             near = get_close_matches(name, sorted(OPTION_BY_NAME), n=1)
             hint = f"; did you mean '{near[0]}'?" if near else ""
-            yield _report("option.unknown", "warning", f"the cluster has no option '{name}'{hint}", pair)
+            yield _report("option.unknown", "warning", f"unknown cluster option '{name}'{hint}", pair)
     fences = options.values.get("no-quorum-policy", "").lower() in ("fence", "suicide")
     if fences and not options.stonith_enabled:
-        text = f"no-quorum-policy={options.values['no-quorum-policy']} needs fencing, which is disabled; stop is used"
+        text = (
+            f"no-quorum-policy={options.values['no-quorum-policy']} is treated as stop because fencing is "
+            "disabled. Enable fencing, or run 'crm configure property no-quorum-policy=stop'"
+        )
         yield _report("option.policy", "error", text, section)
 
 
@@ -106,9 +115,10 @@ def _check_fencing(document: Document, options: ClusterOptions) -> Iterable[Repo
     needs_device = options.stonith_enabled and not options.watchdog_timeout_ms
     if needs_device and not any(each.standard == "stonith" for each in resources(document)):
         text = (
-            "no resource will be started: fencing is enabled (stonith-enabled, on by default), but there is no fencing "
-            "device. Configure a resource of class stonith, or set stonith-enabled=false if no data is shared "
-            "between the nodes; with shared data a cluster without fencing destroys it sooner or later"
+            "no resource will be started: fencing is enabled (stonith-enabled, on by default), but "
+            "there is no fencing device. Configure one (see 'crm help manual fencing'). Without "
+            "fencing, split brain can corrupt shared data. Only if the nodes share no data, you can "
+            "disable fencing with 'crm configure property stonith-enabled=false'"
         )
         yield _report("fencing.none", "error", text, None)
 
@@ -199,12 +209,18 @@ def _check_runner(document: Document, primitive: Element) -> Iterable[Report]:
 
 def _check_votes(document: Document) -> Iterable[Report]:
     for name in sorted(set(voters(document)).intersection(voteless_nodes(document))):
-        text = f"it has a vote, and a resource brings a node of the same name; without a vote it is '{name}:remote'"
+        text = (
+            "this node is listed as a voting cluster node, but a resource defines a remote, guest or bundle "
+            "node with the same name. If they are the same node, run 'crm configure edit' and declare it as "
+            f"'{name}:remote'"
+        )
         yield Report("node.vote", "warning", text, "node", name)
 
 
 def _not_run(element: Element, name: str, why: str) -> Report:
-    return _report("resource.not-run", "warning", f"{sentence(name, why)}; what needs it does not start", element)
+    return _report(
+        "resource.not-run", "warning", f"{sentence(name, why)}. Resources that depend on it will not start", element
+    )
 
 
 def _check_operations(holder: Element) -> Iterable[Report]:
@@ -217,12 +233,15 @@ def _check_operations(holder: Element) -> Iterable[Report]:
             yield _report("op.interval", "error", f"interval '{error.value}' is not {error.expected}", operation)
             continue
         if interval_ms and name in _ONCE_ONLY:
-            yield _report("op.recurring", "error", f"{name} cannot be repeated, expected interval 0", operation)
+            yield _report(
+                "op.recurring", "error", f"{name} cannot be a recurring operation. Set its interval to 0", operation
+            )
         other = seen.setdefault((name, interval_ms), operation)
         if other is not operation:
             text = (
-                f"'{other.get('id', '')}' is also a {name} every {interval_ms} ms, so that this one is ignored; "
-                "operations of one name need different intervals (their roles do not tell them apart)"
+                f"this operation is ignored because '{other.get('id', '')}' is also a {name} with an "
+                f"interval of {interval_ms} ms. Give the operations different intervals, even if their "
+                "roles differ"
             )
             yield _report("op.clash", "error", text, operation)
         yield from _check_operation_values(operation, name)
@@ -238,7 +257,9 @@ def _check_operation_values(operation: Element, name: str) -> Iterable[Report]:
             yield _report("op.timeout", "warning", text, operation)
     on_fail = operation.get("on-fail")
     if name == "stop" and on_fail is not None and on_fail not in ("ignore", "block", "fence"):
-        text = f"on-fail={on_fail} is not possible for stop, expected ignore, block or fence; the default is used"
+        text = (
+            f"on-fail={on_fail} is not allowed for a stop operation, so the default is used. Use ignore, block or fence"
+        )
         yield _report("op.on-fail", "error", text, operation)
 
 
@@ -307,14 +328,20 @@ def _check_roles(constraint: Element, unpromotable: frozenset[str]) -> Iterable[
     for who, what in pairs:
         name, value = constraint.get(who), constraint.get(what, "")
         if name in unpromotable and value in ("Promoted", "Master", "Unpromoted", "Slave", "promote", "demote"):
-            text = f"{what} is {value}, but '{name}' is never promoted: it is in no promotable clone"
+            text = (
+                f"{what} is {value}, but '{name}' is not part of a promotable clone. Correct the constraint "
+                f"with 'crm configure edit {constraint.get('id')}'"
+            )
             yield _report("constraint.role", "warning", text, constraint)
 
 
 def _check_symmetry(constraint: Element) -> Iterable[Report]:
     is_serial = constraint.tag == "rsc_order" and constraint.get("kind", "").lower() == "serialize"
     if is_serial and boolean_or(constraint.get("symmetrical"), default=False):
-        text = "symmetrical=true is ignored: Serialize says nothing of stops; leave it out, or use another kind"
+        text = (
+            "symmetrical=true is ignored with kind=Serialize. Remove it or change the kind with 'crm "
+            f"configure edit {constraint.get('id')}'"
+        )
         yield _report("constraint.symmetry", "warning", text, constraint)
 
 
@@ -325,19 +352,21 @@ def _check_itself(constraint: Element) -> Iterable[Report]:
         same_role = constraint.get("rsc-role") == constraint.get("with-rsc-role")
         same_action = (constraint.get("first-action") or "start") == (constraint.get("then-action") or "start")
         if name is not None and name == constraint.get(other) and same_role and same_action:
-            text = f"it relates '{name}' to itself, which does nothing; name two different resources"
+            text = (
+                f"the constraint has no effect because it relates '{name}' to itself. Specify two different resources"
+            )
             yield _report("constraint.itself", "warning", text, constraint)
     names = [reference.get("id", "") for reference in constraint.iterdescendants("resource_ref")]
     if constraint.tag in ("rsc_order", "rsc_colocation") and len(names) == 1:
-        text = f"it names '{names[0]}' only, which does nothing; name two resources or more"
+        text = f"the constraint has no effect because it lists only '{names[0]}'. Specify at least two resources"
         yield _report("constraint.itself", "warning", text, constraint)
     for name in dict.fromkeys(each for each in names if constraint.tag != "rsc_order" and names.count(each) > 1):
-        yield _report("constraint.itself", "warning", f"it names '{name}' more than once", constraint)
+        yield _report("constraint.itself", "warning", f"the constraint lists '{name}' more than once", constraint)
     if constraint.tag == "rsc_order":
         for holder in constraint.iterchildren("resource_set"):
             inside = [reference.get("id", "") for reference in holder.iterchildren("resource_ref")]
             for name in dict.fromkeys(each for each in inside if inside.count(each) > 1):
-                text = f"its set '{holder.get('id', '')}' names '{name}' more than once"
+                text = f"resource set '{holder.get('id', '')}' lists '{name}' more than once"
                 yield _report("constraint.itself", "warning", text, constraint)
 
 
@@ -359,14 +388,14 @@ def _check_pattern(constraint: Element) -> Iterable[Report]:
         try:
             posix_pattern(pattern.removeprefix("!"))
         except PatternError as error:
-            text = f"rsc-pattern '{pattern}' is no regular expression: {error}"
+            text = f"rsc-pattern '{pattern}' is not a valid regular expression: {error}"
             yield _report("constraint.pattern", "error", text, constraint)
 
 
 def _check_node_name(constraint: Element, names: set[str]) -> Iterable[Report]:
     node = constraint.get("node")
     if node is not None and names and node not in names:
-        text = f"there is no node '{node}' (yet); nodes: {', '.join(sorted(names))}"
+        text = f"there is no node '{node}' in the cluster. Known nodes: {', '.join(sorted(names))}"
         yield _report("constraint.node", "warning", text, constraint)
 
 
@@ -375,11 +404,13 @@ def _check_location_rules(constraint: Element) -> Iterable[Report]:
         for attribute in ("start", "end"):
             value = date.get(attribute)
             if value is not None and not _is_instant(value):
-                text = f"{attribute} '{value}' is no date, expected one such as 2030-12-31 or 2030-12-31T23:00:00Z"
+                text = (
+                    f"{attribute} '{value}' is not a valid date. Use a form such as 2030-12-31 or 2030-12-31T23:00:00Z"
+                )
                 yield _report("rule.date", "error", text, date)
     for rule in constraint.iterchildren("rule"):
         if all(rule.get(name) is None for name in ("score", "score-attribute", "id-ref")):
-            yield _report("rule.score", "error", "a rule of a location needs a score or a score-attribute", rule)
+            yield _report("rule.score", "error", "a location rule requires a score or a score-attribute", rule)
 
 
 def _is_instant(text: str) -> bool:
@@ -400,7 +431,7 @@ def _check_tags(document: Document) -> Iterable[Report]:
     known = {element.get("id") for element in configuration.iterdescendants("*") if element.tag != "obj_ref"}
     for reference in section.iterdescendants("obj_ref"):
         if reference.get("id") not in known:
-            text = f"nothing has the id '{reference.get('id', '')}' that the tag names"
+            text = f"the tag refers to '{reference.get('id', '')}', which does not exist"
             yield _report("tag.reference", "warning", text, reference.getparent())
 
 
@@ -416,8 +447,13 @@ def _check_levels(document: Document) -> Iterable[Report]:
             try:
                 posix_pattern(pattern)
             except PatternError as error:
-                text = f"target-pattern '{pattern}' is no POSIX extended regular expression: {error}"
-                yield _report("level.pattern", "error", f"{text}; nodes that it may mean can't be fenced", level)
+                text = f"target-pattern '{pattern}' is not a valid POSIX extended regular expression: {error}"
+                yield _report(
+                    "level.pattern",
+                    "error",
+                    f"{text}. Nodes that it might match cannot be fenced. Correct it with 'crm configure edit'",
+                    level,
+                )
         for name in map(str.strip, level.get("devices", "").split(",")):
             if name not in devices:
                 yield _report("level.device", "warning", f"there is no fencing device '{name}'", level)

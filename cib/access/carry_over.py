@@ -32,7 +32,7 @@ def edit_as_seen(
     """
     if request.op in ("erase", "upgrade"):
         # These operations affect the whole document.
-        raise access.refusal(f"{'remove' if request.op == 'erase' else 'change'} what may not be read either")
+        raise access.refusal(f"{'remove' if request.op == 'erase' else 'change'} hidden parts of the CIB")
     by_section = not request.xpath and request.op != "patch"
     within = request.section if by_section else ""
     without = "status" if within in CONFIGURATION_SECTIONS else "configuration" if within == "status" else ""

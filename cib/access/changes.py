@@ -27,7 +27,7 @@ from cib.errors import AccessDeniedError
 from cib.tree.elements import Attributes, AttributesChanged, JournalEntry, Removed, attributes_of
 from cib.tree.xml import Element, described, elements, is_comment, name_of
 
-_MORE_RIGHTS = "change what would give them more rights"
+_MORE_RIGHTS = "make a change that would widen their own permissions"
 
 
 def check_changes(access: Access, document: Document, entries: list[JournalEntry]) -> Access | None:
@@ -170,7 +170,7 @@ class _Judgement:
 
     def _refusal(self, verb: str, element: Element) -> AccessDeniedError:
         # Do not reveal the name of a hidden element.
-        what = described(element) if self._was(element).read else "what may not be read either"
+        what = described(element) if self._was(element).read else "hidden parts of the CIB"
         return self._access.refusal(f"{verb} {what}")
 
     # Privilege escalation

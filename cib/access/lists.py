@@ -106,14 +106,17 @@ class Access:
         """Return a copy with only the readable elements. Raise `AccessDeniedError` if there are none."""
         copy_ = ReadableCopy(document, self.marks)
         if copy_.is_empty:
-            raise self.refusal("read anything of the CIB")
+            raise self.refusal("read any part of the CIB")
         return copy_.document
 
     def refusal(self, deed: str) -> AccessDeniedError:
         """Return the permission error for an action, given as a verb phrase."""
         return AccessDeniedError(
-            f"the access lists do not let user {self.subject.user} {deed}",
-            ("an administrator sees what is allowed by: cibadmin --query --show-access --user USER",),
+            f"the ACLs do not allow user {self.subject.user} to {deed}",
+            (
+                "to list this user's permissions, run as root: cibadmin --query --show-access --user "
+                f"{self.subject.user}",
+            ),
         )
 
 

@@ -12,7 +12,7 @@ from cib.requests import Request
 from cib.tree.xml import Element, parse_input
 from cib.values.reports import Report
 
-_OF_OTHERS = "what is wrong stands where user {} may not read"
+_OF_OTHERS = "the error is in a part of the CIB that user {} is not allowed to read"
 
 
 def told_to(subject: Subject, document: Document, requests: Sequence[Request], error: SchemaError) -> SchemaError:
@@ -48,7 +48,7 @@ def _without_others(report: Report) -> Report:
     """Return a report without its line number and without details about other elements."""
     text = report.text
     if report.code == "id.duplicate":
-        text = f"the id '{report.value}' is taken"
+        text = f"the id '{report.value}' is already in use"
         return Report(report.code, report.severity, text, attribute=report.attribute, value=report.value)
     return Report(
         report.code, report.severity, text, report.element, report.id, attribute=report.attribute, value=report.value

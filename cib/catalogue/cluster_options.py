@@ -7,43 +7,51 @@ from __future__ import annotations
 
 from cib.catalogue.setting import Setting, by_name, without_effect
 
-_NO_ANSWER = "a node that does not answer leaves the view"
-_ONE_SERIES = "all inputs are kept alike, as pe-input-series-max says"
+_NO_ANSWER = "an unresponsive node is removed from the membership"
+_ONE_SERIES = "pe-input-series-max applies to all scheduler inputs"
 CLUSTER_OPTIONS = (
-    Setting("dc-version", "version", "", "Version of the software on the DC", generated=True),
+    Setting("dc-version", "version", "", "Shows the software version of the DC", generated=True),
     Setting(
         "last-node-id",
         "integer",
         "",
-        "The highest number given to a node as its id; none is given twice",
+        "Records the highest node id assigned so far, so that no id is reused",
         generated=True,
     ),
-    Setting("cluster-infrastructure", "string", "", "The messaging layer in use", generated=True),
-    Setting("cluster-name", "string", "", "A name for the cluster", "Rules can ask for it as #cluster-name."),
+    Setting("cluster-infrastructure", "string", "", "Shows the cluster stack in use", generated=True),
+    Setting(
+        "cluster-name",
+        "string",
+        "",
+        "Sets the name of the cluster",
+        "Rules can test it as the node attribute #cluster-name.",
+    ),
     Setting(
         "dc-deadtime",
         "duration",
         "0",
-        "How long a starting cluster waits for absent nodes",
-        "They are fenced after that. Unless it is set, initdead in ha.cf alone says it.",
+        "Sets how long a starting cluster waits for missing nodes",
+        "Nodes that are still missing are then fenced. If this option is not set, only initdead in ha.cf applies.",
     ),
     Setting(
         "cluster-recheck-interval",
         "duration",
         "15min",
-        "How often the cluster decides without a reason",
-        "Rules with date_spec take effect that late. 0: never.",
+        "Sets how often the scheduler runs when nothing has changed",
+        "Rules with date_spec can take effect late by up to this interval. 0 disables the periodic runs.",
     ),
     without_effect(
-        Setting("election-timeout", "duration", "2min", "How long an election may take", advanced=True),
-        "an election is one round of messages in each view",
+        Setting(
+            "election-timeout", "duration", "2min", "Sets the timeout of a DC election in Pacemaker", advanced=True
+        ),
+        "an election needs only one round of messages after each membership change",
     ),
     Setting(
         "shutdown-escalation",
         "duration",
         "20min",
-        "How long a node may take to leave",
-        "After that it stops its resources by itself. 0: never.",
+        "Sets how long a node waits for the DC to complete its shutdown",
+        "After this time, the node stops its resources itself. 0 disables the timeout.",
         advanced=True,
     ),
     without_effect(
@@ -51,14 +59,18 @@ CLUSTER_OPTIONS = (
             "join-integration-timeout",
             "duration",
             "3min",
-            "How long a node may take to ask for admission",
+            "Sets the timeout for a node's join request in Pacemaker",
             advanced=True,
         ),
         _NO_ANSWER,
     ),
     without_effect(
         Setting(
-            "join-finalization-timeout", "duration", "30min", "How long a node may take to be admitted", advanced=True
+            "join-finalization-timeout",
+            "duration",
+            "30min",
+            "Sets the timeout for completing a node's join in Pacemaker",
+            advanced=True,
         ),
         _NO_ANSWER,
     ),
@@ -66,64 +78,77 @@ CLUSTER_OPTIONS = (
         "transition-delay",
         "duration",
         "0s",
-        "How long to wait for further events before deciding",
-        "Every recovery takes that much longer.",
+        "Delays each scheduler run to wait for further events",
+        "Every recovery and failover takes longer by this amount.",
         advanced=True,
     ),
     Setting(
         "no-quorum-policy",
         "select",
         "stop",
-        "What a part of the cluster without quorum does",
-        "fence (or suicide): each node that is cut off from quorum reboots. It is like stop with two nodes, without "
-        "fencing, and where the others were shut down.",
+        "Selects how a partition reacts when it loses quorum",
+        "With fence (or suicide), each node that is cut off from the quorate partition reboots. This "
+        "value acts like stop in a two-node cluster, when fencing is disabled, and when the other nodes "
+        "were shut down cleanly.",
         words=("stop", "freeze", "ignore", "demote", "fence", "suicide"),
     ),
     Setting(
         "shutdown-lock",
         "boolean",
         "false",
-        "Keep resources for the node that was shut down with them",
-        "They start nowhere else until they have started there again, shutdown-lock-limit is over, the node is fenced, "
-        "or `crm resource refresh RSC NODE` gives the lock up. Clones and fencing devices are never kept.",
+        "Prevents failover of the resources of a node that was shut down cleanly",
+        "The lock ends when the resource starts on that node again, when shutdown-lock-limit expires, "
+        "or when the node is fenced. To release it earlier, run `crm resource refresh RSC NODE`. Clones "
+        "and fence devices are never locked.",
     ),
     Setting(
         "shutdown-lock-limit",
         "duration",
         "0",
-        "How long shutdown-lock keeps them",
-        "Counted from when the node was asked to stop. 0: without end.",
+        "Sets how long shutdown-lock keeps resources locked to a node",
+        "The time is measured from the shutdown request. 0 means no limit.",
     ),
-    Setting("enable-acl", "boolean", "false", "Let access lists decide who may read and change what"),
+    Setting("enable-acl", "boolean", "false", "Enables access control lists (ACLs), which restrict access to the CIB"),
     Setting(
         "symmetric-cluster",
         "boolean",
         "true",
-        "Resources may run on every node that no constraint excludes",
-        "false: only where a constraint allows them.",
+        "Allows resources to run on any node unless a constraint bans them",
+        "If false, a resource runs only on nodes that a location constraint allows.",
     ),
-    Setting("maintenance-mode", "boolean", "false", "Leave all resources alone: no start, no stop, no monitor"),
+    Setting(
+        "maintenance-mode",
+        "boolean",
+        "false",
+        "Prevents the cluster from starting, stopping or monitoring any resource",
+    ),
     Setting(
         "start-failure-is-fatal",
         "boolean",
         "true",
-        "One failed start bans a resource from the node",
-        "false: migration-threshold decides.",
+        "Bans a resource from a node after a single failed start",
+        "If false, failed starts count towards migration-threshold.",
     ),
     Setting(
         "enable-startup-probes",
         "boolean",
         "true",
-        "Look on a starting node for what runs there already",
+        "Probes a starting node for resources that are already active",
         deprecated=True,
     ),
-    Setting("fence-remote-without-quorum", "boolean", "false", "Fence remote nodes also without quorum", advanced=True),
+    Setting(
+        "fence-remote-without-quorum",
+        "boolean",
+        "false",
+        "Allows a partition without quorum to fence remote nodes",
+        advanced=True,
+    ),
     Setting(
         "fencing-enabled",
         "boolean",
         "true",
-        "Make sure that a lost node is down before others take over",
-        "Without it two nodes may run the same resource, and destroy its data.",
+        "Fences a lost node (STONITH) before its resources fail over",
+        "Without fencing, two nodes can run the same resource (split brain) and corrupt its data.",
         older=("stonith-enabled",),
         advanced=True,
     ),
@@ -131,7 +156,7 @@ CLUSTER_OPTIONS = (
         "fencing-action",
         "select",
         "reboot",
-        "What is done to a node that must be fenced",
+        "Selects whether fencing reboots a node or powers it off",
         words=("reboot", "off"),
         old_words=("poweroff",),
         older=("stonith-action",),
@@ -140,8 +165,9 @@ CLUSTER_OPTIONS = (
         "fencing-reaction",
         "select",
         "panic",
-        "What a node does that hears of its own fencing",
-        "Others start what it runs: it reboots (panic), or stops everything and leaves.",
+        "Selects how a running node reacts when it is notified that it was fenced",
+        "Other nodes are about to start its resources. With panic, the node reboots. With stop, it "
+        "stops all resources and leaves the cluster.",
         words=("stop", "panic"),
         older=("fence-reaction",),
     ),
@@ -149,41 +175,42 @@ CLUSTER_OPTIONS = (
         "fencing-timeout",
         "duration",
         "60s",
-        "How long on, off and reboot may take",
-        "A device's own pcmk_reboot_timeout and the like go before it.",
+        "Sets the timeout of the fencing actions on, off and reboot",
+        "Device parameters such as pcmk_reboot_timeout take precedence.",
         older=("stonith-timeout",),
     ),
-    Setting("have-watchdog", "boolean", "false", "Whether nodes have a watchdog", generated=True),
+    Setting("have-watchdog", "boolean", "false", "Shows whether the nodes have a watchdog", generated=True),
     Setting(
         "fencing-watchdog-timeout",
         "timeout",
         "0",
-        "After which time a lost node has reset itself by its watchdog",
-        "It then counts as fenced, if no device could do it. -1: twice the watchdog's time, which is also the least. "
-        "0: never. It takes three nodes, and `watchdog` in ha.cf.",
+        "Sets the time after which a lost node is assumed to have been reset by its watchdog",
+        "The node is then considered fenced, even if no device could fence it. -1 selects twice the "
+        "watchdog timeout, which is also the minimum. 0 disables watchdog fencing. Watchdog fencing "
+        "requires at least three nodes and `watchdog` in ha.cf.",
         older=("stonith-watchdog-timeout",),
     ),
     Setting(
         "fencing-max-attempts",
         "score",
         "10",
-        "How often fencing of a node may fail in a row",
-        "After that it is tried again when something changes, or after cluster-recheck-interval.",
+        "Limits the number of consecutive failed attempts to fence a node",
+        "At the limit, fencing is retried only when the cluster state changes or after cluster-recheck-interval.",
         older=("stonith-max-attempts",),
     ),
     Setting(
         "fencing-check-time",
         "time_of_day",
         "04:00",
-        "When all fencing devices are asked, each day, whether they would work",
-        "The time is that of the DC, which sends an alert when an answer got worse. never: only by crm cluster "
-        "fence-test.",
+        "Sets the time of the daily test of all fence devices",
+        "The DC uses its local time, and sends an alert if a result is worse than before. The value "
+        "never disables the daily test. To test manually, run `crm cluster fence-test`.",
     ),
     Setting(
         "health-check-interval",
         "duration",
         "60s",
-        "How often the DC runs the health check in the background",
+        "Sets how often the DC runs the health check in the background",
         "The check runs only while the console, the REST API, an unprivileged user or an alert uses its result. "
         "The shortest effective interval is 10s. 0 disables it.",
     ),
@@ -191,56 +218,76 @@ CLUSTER_OPTIONS = (
         "drill-time",
         "time_of_day",
         "04:30",
-        "When each loss of a node, link or device is foretold, each day",
-        "The time is that of the DC, which sends an alert when an answer got worse. never: only by crm cluster drill.",
+        "Sets the time of the daily drill, which simulates the loss of each node, link and device",
+        "The DC uses its local time, and sends an alert if a result is worse than before. The value "
+        "never disables the daily drill. To start a drill manually, run `crm cluster drill`.",
     ),
-    Setting("concurrent-fencing", "boolean", "true", "Fence several nodes at the same time", deprecated=True),
+    Setting(
+        "concurrent-fencing", "boolean", "true", "Allows several nodes to be fenced at the same time", deprecated=True
+    ),
     Setting(
         "startup-fencing",
         "boolean",
         "true",
-        "Fence nodes that were never seen since the cluster started",
-        "false is dangerous: they may run resources.",
+        "Fences nodes that have not been seen since the cluster started",
+        "Disabling this option is dangerous, because those nodes may be running resources.",
         advanced=True,
     ),
     Setting(
         "priority-fencing-delay",
         "duration",
         "0",
-        "How long to spare the node with the more important part",
-        "In a cluster that fell into halves, the one with the higher sum of priorities then wins. Take well more than "
-        "the other half may wait: a device's own delay, or 5 s between two nodes.",
+        "Delays fencing of the node that runs the higher-priority resources",
+        "If the cluster splits in half, the partition with the higher total resource priority then "
+        "survives. Choose a value well above any other fencing delay, such as a device's own delay or "
+        "the 5 s delay in a two-node cluster.",
     ),
     without_effect(
-        Setting("node-pending-timeout", "duration", "0", "How long a node may be there without taking part"),
-        "a node whose controller does not come in time is fenced in any case",
+        Setting(
+            "node-pending-timeout", "duration", "0", "Sets how long Pacemaker waits for a member's controller to join"
+        ),
+        "a node whose controller does not join in time is always fenced",
     ),
-    Setting("cluster-delay", "duration", "60s", "What a message may take from node to node, added to limits"),
+    Setting(
+        "cluster-delay", "duration", "60s", "Sets the allowance for network delay that is added to action timeouts"
+    ),
     without_effect(
-        Setting("load-threshold", "percentage", "80%", "From which load on a node gets fewer operations"),
-        "node-action-limit and batch-limit say how many run at once, whatever the load",
+        Setting("load-threshold", "percentage", "80%", "Sets the system load at which Pacemaker throttles operations"),
+        "only node-action-limit and batch-limit restrict concurrent operations",
     ),
     Setting(
         "node-action-limit",
         "integer",
         "0",
-        "How many operations may run on a node at once",
-        "0: 64, which is also the most. Repetitions of a monitor do not count.",
+        "Limits the number of concurrent operations on one node",
+        "0 selects the maximum, which is 64. Repeated runs of a recurring monitor are not counted.",
     ),
-    Setting("batch-limit", "integer", "0", "How many operations the whole cluster runs at once", "0: no limit."),
     Setting(
-        "migration-limit", "integer", "-1", "How many live migrations a node takes part in at once", "-1: no limit."
+        "batch-limit",
+        "integer",
+        "0",
+        "Limits the number of concurrent operations in the whole cluster",
+        "0 means no limit.",
+    ),
+    Setting(
+        "migration-limit",
+        "integer",
+        "-1",
+        "Limits the number of concurrent live migrations to or from one node",
+        "-1 means no limit.",
     ),
     without_effect(
-        Setting("cluster-ipc-limit", "integer", "", "How many messages may wait for a daemon", deprecated=True),
-        "each connection has a bound of its own",
+        Setting(
+            "cluster-ipc-limit", "integer", "", "Limits the message backlog of a Pacemaker daemon", deprecated=True
+        ),
+        "each connection has its own built-in limit",
     ),
-    Setting("stop-all-resources", "boolean", "false", "Stop everything"),
+    Setting("stop-all-resources", "boolean", "false", "Stops all resources in the cluster"),
     Setting(
         "stop-removed-resources",
         "boolean",
         "true",
-        "Stop what was removed from the configuration",
+        "Stops resources that were removed from the configuration",
         older=("stop-orphan-resources",),
         deprecated=True,
     ),
@@ -248,53 +295,74 @@ CLUSTER_OPTIONS = (
         "cancel-removed-actions",
         "boolean",
         "true",
-        "End monitors that were removed from the configuration",
+        "Cancels recurring operations that were removed from the configuration",
         older=("stop-orphan-actions",),
         deprecated=True,
     ),
     without_effect(
-        Setting("pe-error-series-max", "integer", "-1", "How many inputs of decisions with errors are kept"),
+        Setting("pe-error-series-max", "integer", "-1", "Limits the saved scheduler inputs with errors in Pacemaker"),
         _ONE_SERIES,
     ),
     without_effect(
-        Setting("pe-warn-series-max", "integer", "5000", "How many inputs of decisions with warnings are kept"),
+        Setting(
+            "pe-warn-series-max", "integer", "5000", "Limits the saved scheduler inputs with warnings in Pacemaker"
+        ),
         _ONE_SERIES,
     ),
     Setting(
         "pe-input-series-max",
         "integer",
         "400",
-        "How many inputs of decisions each node keeps",
-        "The history of decisions is read from them. 0: none. -1: all.",
+        "Limits the number of scheduler inputs that each node saves",
+        "The transition history is read from these files. 0 saves none, and -1 saves all.",
     ),
     Setting(
         "node-health-strategy",
         "select",
         "none",
-        "What attributes named #health… do to a node",
+        "Selects how node attributes whose names start with #health affect resource placement",
         words=("none", "migrate-on-red", "only-green", "progressive", "custom"),
     ),
-    Setting("node-health-base", "score", "0", "progressive: the score that a node has without them"),
-    Setting("node-health-green", "score", "0", "progressive and custom: what green adds"),
-    Setting("node-health-yellow", "score", "0", "progressive and custom: what yellow adds"),
-    Setting("node-health-red", "score", "-INFINITY", "progressive and custom: what red adds"),
+    Setting("node-health-base", "score", "0", "Sets each node's initial health score under the progressive strategy"),
+    Setting(
+        "node-health-green",
+        "score",
+        "0",
+        "Sets the score of a green health attribute under the progressive and custom strategies",
+    ),
+    Setting(
+        "node-health-yellow",
+        "score",
+        "0",
+        "Sets the score of a yellow health attribute under the progressive and custom strategies",
+    ),
+    Setting(
+        "node-health-red",
+        "score",
+        "-INFINITY",
+        "Sets the score of a red health attribute under the progressive and custom strategies",
+    ),
     Setting(
         "placement-strategy",
         "select",
         "default",
-        "How the utilization of nodes and resources counts",
+        "Selects how utilization attributes affect resource placement",
         words=("default", "utilization", "minimal", "balanced"),
     ),
     Setting(
         "remove-after-stop",
         "boolean",
         "false",
-        "Forget what is known of a resource once it was stopped",
+        "Deletes a resource's operation history after it stops",
         deprecated=True,
     ),
-    Setting("haresources-imported", "string", "", "The classic files were taken over", private=True),
+    Setting("haresources-imported", "string", "", "Records that the haresources file was imported", private=True),
     Setting(
-        "last-lrm-refresh", "string", "", "When the last cleanup was; written by tools of other programs", private=True
+        "last-lrm-refresh",
+        "string",
+        "",
+        "Records the time of the last resource cleanup by third-party tools",
+        private=True,
     ),
 )
 OPTION_BY_NAME = by_name(CLUSTER_OPTIONS)

@@ -14,53 +14,68 @@ DEVICE_PARAMETERS = (
         "pcmk_host_list",
         "string",
         "",
-        "The nodes that the device can fence",
-        "Names, separated by blanks or commas. Unless it or pcmk_host_map is set, the device is asked.",
+        "Lists the nodes that the device can fence",
+        "Separate the names with spaces or commas. If neither this parameter nor pcmk_host_map is set, "
+        "the cluster queries the device.",
     ),
     Setting(
         "pcmk_host_map",
         "string",
         "",
-        "What the device calls the nodes",
-        "For example node1:1;node2:2,3 for the outlets 1, and 2 with 3.",
+        "Maps node names to the device's ports or outlets",
+        "For example, node1:1;node2:2,3 uses outlet 1 for node1, and outlets 2 and 3 for node2.",
     ),
     Setting(
         "pcmk_host_check",
         "select",
         "dynamic-list",
-        "How it is found out which nodes the device can fence",
+        "Selects how the cluster determines which nodes the device can fence",
         words=("dynamic-list", "static-list", "status", "none"),
     ),
     Setting(
         "pcmk_host_argument",
         "string",
         "port",
-        "The agent's parameter for the node",
-        "none: the agent is not told a node.",
+        "Names the agent parameter that receives the target node",
+        "With none, the target is not passed to the agent.",
         advanced=True,
     ),
     Setting(
         "pcmk_delay_base",
         "string",
         "0s",
-        "How long to wait before a node is fenced",
-        "A duration, or one for each node, such as node1:0s;node2:5s.",
+        "Sets a fixed delay before a node is fenced",
+        "Give one duration, or a duration for each target, such as node1:0s;node2:5s.",
     ),
-    Setting("pcmk_delay_max", "duration", "0s", "Up to how long to wait, at random, before a node is fenced"),
-    Setting("pcmk_action_limit", "integer", "1", "How many actions the device takes at the same time (-1: any number)"),
+    Setting("pcmk_delay_max", "duration", "0s", "Sets the maximum random delay before a node is fenced"),
+    Setting(
+        "pcmk_action_limit", "integer", "1", "Limits the number of concurrent actions on the device (-1 means no limit)"
+    ),
     *(
         setting
         for action, limit in _ACTIONS.items()
         for setting in (
-            Setting(f"pcmk_{action}_action", "string", action, f"What the agent calls '{action}'", advanced=True),
+            Setting(
+                f"pcmk_{action}_action",
+                "string",
+                action,
+                f"Names the agent action to run for '{action}'",
+                advanced=True,
+            ),
             Setting(
                 f"pcmk_{action}_timeout",
                 "duration",
                 limit,
-                f"How long '{action}' may take",
+                f"Sets the timeout of the '{action}' action",
                 advanced=True,
             ),
-            Setting(f"pcmk_{action}_retries", "integer", "2", f"How often '{action}' is tried", advanced=True),
+            Setting(
+                f"pcmk_{action}_retries",
+                "integer",
+                "2",
+                f"Limits the number of attempts of the '{action}' action",
+                advanced=True,
+            ),
         )
     ),
 )

@@ -33,18 +33,18 @@ OBJECTS = {
     "master": ObjectKind("ms", "Promotable clones", "resources", 6, members="primitive"),
     "clone": ObjectKind("clone", "Clones", "resources", 7, members="primitive"),
     "tag": ObjectKind("tag", "Tags", "tags", 8, members="obj_ref"),
-    "rsc_location": ObjectKind("location", "Where resources run", "constraints", 9, ("rsc",), "resource_ref"),
+    "rsc_location": ObjectKind("location", "Location constraints", "constraints", 9, ("rsc",), "resource_ref"),
     "rsc_colocation": ObjectKind(
-        "colocation", "What runs together", "constraints", 9, ("rsc", "with-rsc"), "resource_ref", 2
+        "colocation", "Colocation constraints", "constraints", 9, ("rsc", "with-rsc"), "resource_ref", 2
     ),
-    "rsc_order": ObjectKind("order", "What starts first", "constraints", 9, ("first", "then"), "resource_ref", 2),
+    "rsc_order": ObjectKind("order", "Order constraints", "constraints", 9, ("first", "then"), "resource_ref", 2),
     "rsc_ticket": ObjectKind("rsc_ticket", "Tickets", "constraints", 10, ("rsc",), "resource_ref"),
-    "fencing-topology": ObjectKind("fencing_topology", "Levels of fencing", "", 11),
+    "fencing-topology": ObjectKind("fencing_topology", "Fencing levels", "", 11),
     "cluster_property_set": ObjectKind("property", "Cluster options", "crm_config", 12),
-    "acl_role": ObjectKind("role", "Access: roles", "acls", 15),
-    "acl_target": ObjectKind("acl_target", "Access: users", "acls", 16),
-    "acl_group": ObjectKind("acl_group", "Access: groups", "acls", 16),
-    "acl_user": ObjectKind("user", "Access: users of earlier versions", "acls", 16),
+    "acl_role": ObjectKind("role", "ACL roles", "acls", 15),
+    "acl_target": ObjectKind("acl_target", "ACL users", "acls", 16),
+    "acl_group": ObjectKind("acl_group", "ACL groups", "acls", 16),
+    "acl_user": ObjectKind("user", "ACL users (legacy syntax)", "acls", 16),
     "alert": ObjectKind("alert", "Alerts", "alerts", 17),
 }
 """The object kinds, keyed by XML tag."""

@@ -18,7 +18,7 @@ _BY_FORM = {
     "nonnegative_integer": (re.compile(r"[0-9]+$"), "a whole number, 0 or more"),
     "percentage": (re.compile(r"[0-9]+(\.[0-9]+)?%?$"), "a percentage (such as 80%)"),
     "time_of_day": (re.compile(r"(?:([01]?[0-9]|2[0-3]):[0-5][0-9]|never)$"), "a time such as 04:00, or never"),
-    "port": (re.compile(r"[0-9]{1,5}$"), "the number of a port"),
+    "port": (re.compile(r"[0-9]{1,5}$"), "a port number"),
 }
 
 

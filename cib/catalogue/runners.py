@@ -17,7 +17,7 @@ def why_not_run(standard: str | None) -> str:
     """Return the reason why agents of this class cannot run, or an empty string if the class is supported."""
     if not standard or standard in RUN:
         return ""
-    return f"Pacekeeper does not run class {standard}"
+    return f"Pacekeeper does not support the resource class {standard}"
 
 
 def sentence(resource: str, why: str) -> str:

@@ -44,7 +44,7 @@ class Setting(msgspec.Struct, frozen=True):
 
 def without_effect(setting: Setting, why: str) -> Setting:
     """Mark a Pacemaker option as ignored by Pacekeeper, and put the reason in its description."""
-    return msgspec.structs.replace(setting, more=f"Accepted, and without effect here: {why}.", ignored=why)
+    return msgspec.structs.replace(setting, more=f"This option is accepted but has no effect: {why}.", ignored=why)
 
 
 def by_name(settings: Iterable[Setting]) -> dict[str, Setting]:

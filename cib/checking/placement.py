@@ -32,7 +32,8 @@ def check_placement(document: Document, options: ClusterOptions) -> Iterable[Rep
         names = ", ".join(each.get("rsc", "") for each in loop)
         others = ", ".join(each.get("id", "") for each in loop)
         text = (
-            f"{names} each follow another of them, so that none has a place of its own ({others}); remove one of these"
+            f"colocation loop among {names} (constraints {others}): each resource is placed relative to "
+            f"another. Remove one constraint, for example with 'crm configure delete {loop[0].get('id')}'"
         )
         yield replace(_report("constraint.loop", text, loop[0]), resources=tuple(each.get("rsc", "") for each in loop))
     yield from _check_pairs(constraints)
@@ -50,7 +51,7 @@ def _check_requirements(document: Document) -> Iterable[Report]:
             for pair in holder.iterchildren("nvpair"):
                 value = pair.get("value", "")
                 if pair.get("name") == "requires" and value in ("fencing", "unfencing"):
-                    text = f"requires={value} needs fencing, which is disabled; quorum is required instead"
+                    text = f"requires={value} is treated as requires=quorum because fencing is disabled"
                     yield _report("requires.fencing", text, pair)
 
 
@@ -79,8 +80,9 @@ def _check_pairs(constraints: Element) -> Iterable[Report]:
     for pair, colocation in together.items():
         if len(pair) > 1 and (other := apart.get(pair)) is not None:
             text = (
-                f"'{colocation.get('rsc')}' has to be where '{colocation.get('with-rsc')}' is, but '{other.get('id')}' "
-                "forbids that, so that one of them never runs; remove one of the two constraints"
+                f"'{colocation.get('rsc')}' must run with '{colocation.get('with-rsc')}', but constraint "
+                f"'{other.get('id')}' forbids that, so one of them can never run. Remove one of the two "
+                f"constraints, for example with 'crm configure delete {other.get('id')}'"
             )
             yield _report("constraint.contradiction", text, colocation)
 
@@ -99,14 +101,18 @@ def _check_bans(document: Document, resources: Element, constraints: Element) ->
     for element in resources.iterdescendants("primitive", "group", "clone", "master", "bundle"):
         if element.get("id") in nowhere:
             text = (
-                f"it never runs: locations with the score -INFINITY ban it from all nodes ({', '.join(sorted(names))})"
+                "the resource can never run: -INFINITY location constraints ban it from all nodes "
+                f"({', '.join(sorted(names))}). Remove one of the bans"
             )
             yield _report("constraint.nowhere", text, element)
     for colocation in _plain_colocations(constraints):
         one, other = colocation.get("rsc", ""), colocation.get("with-rsc", "")
         mandatory = colocation.get("score") in _ALWAYS and not {one, other} & nowhere
         if mandatory and names <= banned.get(one, set()) | banned.get(other, set()):
-            text = f"no node is left to '{one}' and '{other}' together: locations ban one or the other from each"
+            text = (
+                f"'{one}' and '{other}' must run together, but on every node a location constraint bans one "
+                "of them. Remove one of the bans"
+            )
             yield _report("constraint.contradiction", text, colocation)
 
 

@@ -197,7 +197,10 @@ def described(loop: list[Wait]) -> str:
     names = ", ".join(dict.fromkeys(wait.resource for wait in loop))
     causes = [wait.cause for wait in loop if wait.cause is not None]
     whys = dict.fromkeys(f"{'group ' * (each.tag == 'group')}{each.get('id')}" for each in causes)
-    waits = "wait for each other, so that none of them starts" if "," in names else "waits for itself, and never starts"
+    waits = "wait for each other, so none of them can start" if "," in names else "waits for itself and cannot start"
     if len(loop) == 1 and loop[0].then[0] != names:
-        waits = f"never starts: it is part of {loop[0].then[0]}, which waits for it"
-    return f"{names} {waits} ({', '.join(whys)}); remove one of these orders"
+        waits = f"cannot start because it is ordered before its own parent {loop[0].then[0]}"
+    return (
+        f"ordering loop: {names} {waits} (caused by {', '.join(whys)}). Remove one order constraint, for "
+        f"example with 'crm configure delete {causes[0].get('id')}'"
+    )

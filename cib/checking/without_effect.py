@@ -12,7 +12,7 @@ from cib.values.reports import Report
 
 _OF_CLUSTER = {name: option.ignored for name, option in OPTION_BY_NAME.items()}
 _OF_RESOURCES = {name: meta.ignored for name, meta in META_BY_NAME.items()}
-_OF_OPERATIONS = dict.fromkeys(NO_DEFAULTS, "it counts only where an operation says it itself")
+_OF_OPERATIONS = dict.fromkeys(NO_DEFAULTS, "set it on each operation instead of in op_defaults")
 _PLACES = (
     ("crm_config/cluster_property_set", _OF_CLUSTER),
     ("resources//meta_attributes", _OF_RESOURCES),
@@ -27,5 +27,5 @@ def without_effect(root: Element) -> Iterator[Report]:
         for pair in root.iterfind(f"configuration/{place}/nvpair"):
             name = pair.get("name", "")
             if why := reasons.get(name):
-                text = f"{name} is accepted, and without effect here: {why}"
+                text = f"{name} is accepted but has no effect: {why}"
                 yield Report("setting.ignored", "warning", text, "nvpair", pair.get("id", ""))
