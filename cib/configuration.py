@@ -1,7 +1,7 @@
-"""What daemons need of the configuration, as typed values with Pacemaker's defaults.
+"""Typed access to the parts of the configuration that the daemons need, with Pacemaker's defaults.
 
-Names of old versions of the grammar are understood here: to bring a large document to its present form would take too
-long where clients wait (`cib.upgrade.present_form` is for the policy engine and the tools).
+This module understands option names from old schemas itself, because upgrading a large document would block the event
+loop. The scheduler and the tools use `cib.upgrade.present_form` instead.
 
 Source: Pacemaker Explained, "Cluster options", "Nodes", "Fencing".
 """
@@ -36,32 +36,36 @@ _NOT_MEMBERS = frozenset({"remote", "ping"})
 
 
 class ClusterOptions(msgspec.Struct, frozen=True):
-    """The cluster properties that daemons act on; `values` has all that are set, by their present names."""
+    """The cluster options that the daemons use. `values` holds all configured options under their current names."""
 
     values: dict[str, str]
     stonith_enabled: bool
     fencing_reaction: str
-    """What a node does that hears of its own fencing: `stop`, or else it reboots."""
+    """How a node reacts to a notification of its own fencing: `stop`, or otherwise a reboot."""
     stonith_timeout_ms: int
     watchdog_timeout_ms: int
-    """How long after its loss a node has reset itself by its watchdog. 0: nobody counts on that; WATCHDOG_DECIDES: as
-    long as its watchdog needs."""
+    """The time after which a lost node is assumed to have been reset by its watchdog.
+
+    0 disables watchdog fencing. WATCHDOG_DECIDES derives the time from the node's watchdog timeout.
+    """
     stonith_max_attempts: int
     no_quorum_policy: NoQuorumPolicy
     cluster_recheck_interval_ms: int
-    """0: only events make the policy engine run."""
+    """0 means that only events trigger a scheduler run."""
     cluster_delay_ms: int
     dc_deadtime_ms: int
-    """How long after the start of its controller a DC waits for nodes that were never seen; 0: not at all. Unlike
-    Pacemaker, which needs this time to find the others, so that it is 20 seconds there."""
+    """How long the DC waits for unseen nodes after its controller starts.
+
+    The default is 0. Pacemaker defaults to 20 seconds because it needs that time to discover its peers.
+    """
     shutdown_escalation_ms: int
-    """0: a node waits for ever until it may leave."""
+    """0 means that a node waits indefinitely for permission to shut down."""
     batch_limit: int
-    """0: no limit."""
+    """0 means no limit."""
     node_action_limit: int
-    """0 or less: as many operations on a node as its executor runs at once."""
+    """0 or less means that only the executor's own concurrency limit applies."""
     migration_limit: int
-    """-1: no limit."""
+    """-1 means no limit."""
     transition_delay_ms: int
     start_failure_is_fatal: bool
     maintenance_mode: bool
@@ -72,11 +76,11 @@ class ClusterOptions(msgspec.Struct, frozen=True):
     startup_fencing: bool
     shutdown_lock: bool
     inputs_max: int
-    """How many inputs of the policy engine are kept; less than 0: all."""
+    """The number of scheduler inputs to keep. A negative value keeps all."""
 
 
 def cluster_options(document: Document) -> ClusterOptions:
-    """Read the cluster properties; what is absent or malformed has its default."""
+    """Return the cluster options, using the default for any that is unset or invalid."""
     section = document.section("crm_config")
     found = values_of([section], "cluster_property_set", BOOTSTRAP_OPTIONS) if section is not None else {}
     values: dict[str, str] = {}
@@ -117,7 +121,7 @@ def _watchdog_timeout_ms(options: OptionsInForce) -> int:
 
 
 LAST_NODE_ID = "last-node-id"
-"""The option that keeps the highest number that was given to a node as its id."""
+"""The cluster option that records the highest numeric node id assigned so far."""
 
 
 class ConfiguredNode(msgspec.Struct, frozen=True):
@@ -126,7 +130,7 @@ class ConfiguredNode(msgspec.Struct, frozen=True):
     id: str
     uname: str
     kind: str
-    """member or remote (ping in documents of the oldest kind)."""
+    """The node type: member, remote, or (in the oldest schemas) ping."""
     attributes: dict[str, str]
     """Permanent attributes (standby, maintenance and the user's own)."""
 
@@ -148,7 +152,7 @@ def nodes(document: Document) -> tuple[ConfiguredNode, ...]:
 
 
 def attribute_places(document: Document, node_id: str, name: str) -> tuple[tuple[str, str], ...]:
-    """Return where a node's permanent attribute stands: the ids of each set that has it, and of its value there."""
+    """Return the (set id, nvpair id) of every occurrence of a permanent node attribute."""
     section = document.section("nodes")
     return tuple(
         (found.get("id", ""), pair.get("id", ""))
@@ -161,7 +165,7 @@ def attribute_places(document: Document, node_id: str, name: str) -> tuple[tuple
 
 
 def voters(document: Document) -> tuple[str, ...]:
-    """Return the names of the nodes that the configuration gives a vote, in document order."""
+    """Return the names of the configured nodes that have a quorum vote, in document order."""
     section = document.section("nodes")
     if section is None:
         return ()
@@ -170,12 +174,12 @@ def voters(document: Document) -> tuple[str, ...]:
 
 
 def node_id(document: Document, uname: str) -> str:
-    """Return the id under which the CIB knows a node; its name where it has no entry yet."""
+    """Return a node's id in the CIB, or its name if it has no entry yet."""
     return known_node_id(document, uname) or uname
 
 
 def known_node_id(document: Document, uname: str) -> str | None:
-    """Return the id under which the CIB knows a node, by its configuration or else its status; None: it does not."""
+    """Return a node's id from the configuration or else the status, or None if the node is unknown."""
     for section in ("nodes", "status"):
         element = document.section(section)
         for node in element if element is not None else ():
@@ -185,7 +189,7 @@ def known_node_id(document: Document, uname: str) -> str | None:
 
 
 def node_name(document: Document, name: str) -> str:
-    """Return the name of a node that is called by its name, in any case, or its id; what is neither stays as it is."""
+    """Resolve a node id or case-insensitive name to the configured name. Return unknown input unchanged."""
     section = document.section("nodes")
     listed = [(node.get("uname", ""), node.get("id", "")) for node in (section if section is not None else ())]
     if any(uname == name for uname, _ in listed):
@@ -197,24 +201,24 @@ def node_name(document: Document, name: str) -> str:
 
 
 def kept_node_number(document: Document) -> int:
-    """Return the highest number that was given to a node as its id, as the configuration keeps it; else 0."""
+    """Return the highest assigned node id as recorded in `last-node-id`, or 0."""
     return node_number(cluster_options(document).values.get(LAST_NODE_ID, ""))
 
 
 def highest_node_number(document: Document) -> int:
-    """Return the highest id that is a number, of a node that is there or was."""
+    """Return the highest numeric id of any current or former node."""
     sections = [document.section(name) for name in ("nodes", "status")]
     present = [node_number(node.get("id", "")) for section in sections if section is not None for node in section]
     return max([kept_node_number(document), *present])
 
 
 def node_number(text: str) -> int:
-    """The number that an id is; 0 for other ids, and for what is no id of Pacemaker's."""
+    """Return a node id as a number, or 0 if it is not numeric or is outside Pacemaker's range."""
     return int(text) if text.isascii() and text.isdigit() and len(text) <= 10 and int(text) < 2**32 - 1 else 0
 
 
 class ConfiguredResource(msgspec.Struct, frozen=True):
-    """A primitive, its template filled in."""
+    """A primitive resource, with the values from its template merged in."""
 
     id: str
     standard: str
@@ -223,7 +227,7 @@ class ConfiguredResource(msgspec.Struct, frozen=True):
     parameters: dict[str, str]
     meta: dict[str, str]
     container: str
-    """Id of the group, clone or bundle around it; empty when it stands alone."""
+    """The id of the parent group, clone or bundle. Empty for a top-level primitive."""
 
 
 def resources(document: Document) -> tuple[ConfiguredResource, ...]:
@@ -235,7 +239,7 @@ def resources(document: Document) -> tuple[ConfiguredResource, ...]:
 
 
 def primitives_within(document: Document, name: str) -> set[str]:
-    """Return the ids of the primitives in a group, clone or bundle, at any depth; none for any other name."""
+    """Return the ids of all primitives in a group, clone or bundle. Any other name gives an empty set."""
     section = document.section("resources")
     holders = section.iterdescendants("group", "clone", "master", "bundle") if section is not None else ()
     return {
@@ -271,7 +275,7 @@ REMOTE_PORT = 3121
 
 
 class MachineAddress(msgspec.Struct, frozen=True):
-    """Where a remote machine is reached."""
+    """The host and port of a remote node."""
 
     host: str
     port: int
@@ -287,7 +291,7 @@ class ConfiguredRemote(msgspec.Struct, frozen=True):
 
 
 def machine_address(node: str, parameters: Mapping[str, str]) -> MachineAddress:
-    """Return where the parameters of its connection say that a machine is."""
+    """Return a remote node's address from the parameters of its connection resource."""
     host = parameters.get("addr") or parameters.get("server") or node
     return MachineAddress(host, leading_integer(parameters.get("port")) or REMOTE_PORT)
 
@@ -317,13 +321,13 @@ _REPLICAS_NAMED_MAX = 1000
 
 
 def has_bundles(document: Document) -> bool:
-    """Say whether a bundle is configured, with a resource inside or without."""
+    """Return whether any bundle is configured, even one without a primitive."""
     section = document.section("resources")
     return section is not None and section.find("bundle") is not None
 
 
 def bundle_nodes(document: Document) -> list[str]:
-    """Return the names of the nodes that bundles have, one for each container in which a resource runs."""
+    """Return the names of the bundle nodes: one per replica of each bundle that contains a primitive."""
     section = document.section("resources")
     names: list[str] = []
     for bundle in _BUNDLES(section) if section is not None else ():
@@ -336,7 +340,7 @@ def bundle_nodes(document: Document) -> list[str]:
 
 
 def voteless_nodes(document: Document) -> list[str]:
-    """Return the names of the nodes that resources bring, and that the section `nodes` need not name."""
+    """Return the names of the remote, guest and bundle nodes. The `nodes` section need not list them."""
     return [*remote_nodes(document), *bundle_nodes(document)]
 
 
@@ -347,7 +351,7 @@ def fenceable_nodes(document: Document) -> list[str]:
 
 
 def bundle_parts(document: Document) -> dict[str, set[str]]:
-    """Return by bundle the names under which its containers, addresses and connections have a history."""
+    """Map each bundle to the ids of its implicit container, IP and connection resources in the status section."""
     section, status = document.section("resources"), document.section("status")
     bundles = _BUNDLES(section) if section is not None else []
     if not bundles or status is None:
@@ -360,7 +364,7 @@ def bundle_parts(document: Document) -> dict[str, set[str]]:
 
 
 _MAY_FENCE = finder("descendant::primitive[@class = 'stonith' or @template]")
-"""There are few among many, and they are asked for at every change: no other becomes an object of Python."""
+"""Selects possible fence devices. This runs at every change, so libxml2 filters out the other primitives."""
 
 
 def fencing_devices(document: Document) -> tuple[ConfiguredResource, ...]:
@@ -387,7 +391,7 @@ class FencingLevel(msgspec.Struct, frozen=True):
     index: int
     devices: tuple[str, ...]
     target: str = ""
-    """Exactly one of target, target_pattern (regular expression) and target_attribute says which nodes are meant."""
+    """The target node. Exactly one of `target`, `target_pattern` and `target_attribute` is set."""
     target_pattern: str = ""
     target_attribute: str = ""
     target_value: str = ""
@@ -397,9 +401,10 @@ _LAST_LEVEL = 1_000_000
 
 
 def fencing_topology(document: Document) -> tuple[FencingLevel, ...]:
-    """Return the levels, in document order.
+    """Return the fencing levels in document order.
 
-    One without a usable index comes after all others: left out it would let a single device of it be enough.
+    A level with an invalid index gets the highest index. If it were dropped, one of its devices alone would be accepted
+    as sufficient.
     """
     section = document.section("fencing-topology")
     levels: list[FencingLevel] = []

@@ -1,4 +1,4 @@
-"""A CIB in memory: read with bounds, written as Pacemaker does, with its version, digests and sections."""
+"""A CIB in memory: parsing, Pacemaker-compatible serialisation, version, digests and sections."""
 
 from __future__ import annotations
 
@@ -22,26 +22,26 @@ class Document(Tree):
 
     @classmethod
     def from_bytes(cls, data: bytes, source: str = "the input", max_bytes: int = MAX_BYTES) -> Document:
-        """Read a document; `source` names it in errors. Raises `ParseError` (also where the root is not `cib`)."""
+        """Parse a CIB, naming it `source` in errors. Raise `ParseError` for bad XML or a root other than `cib`."""
         return cls(parse_cib(data, source, max_bytes))
 
     @classmethod
     def of(cls, given: Document | bytes, source: str = "the CIB") -> Document:
-        """Return a document that was read already as it is, for reading; else as `from_bytes`."""
+        """Parse `given` if it is bytes. Return an existing document without copying it, for read-only use."""
         return given if isinstance(given, Document) else cls.from_bytes(given, source)
 
     def to_bytes(self) -> bytes:
-        """Return the document as Pacemaker's files have it: indented, no XML declaration."""
+        """Serialise the document in Pacemaker's file format: indented, without an XML declaration."""
         return serialise_pretty(self.root)
 
     def to_compact_bytes(self) -> bytes:
-        """Return the document in one line, as it travels."""
+        """Serialise the document on one line, for transmission."""
         return serialise(self.root)
 
     def to_compact_disk_bytes(self, configuration: bytes | None = None) -> bytes:
-        """Return `to_disk_bytes` in one line, which takes half of the time; `laid_out` makes the former of it.
+        """Return the content of `to_disk_bytes` on one line, which is twice as fast. `laid_out` indents the result.
 
-        `configuration` is that element in one line, if it is at hand.
+        Pass the serialised `configuration` element if it is already available.
         """
         if configuration is None:
             element = self.root.find("configuration")
@@ -49,7 +49,7 @@ class Document(Tree):
         return enclose(shell_text(self.root, num_updates="0"), [configuration] if configuration else [])
 
     def to_disk_bytes(self) -> bytes:
-        """Return what is kept in cib.xml: the document without status, with num_updates 0."""
+        """Return the content of cib.xml: the document without its status, and with `num_updates` 0."""
         root = shell_of(self.root)
         root.set("num_updates", "0")
         configuration = self.root.find("configuration")
@@ -64,9 +64,9 @@ class Document(Tree):
         return enclose(serialise(shell_of(self.root)), [serialise(child) for child in children])
 
     def to_outline_bytes(self) -> bytes:
-        """Return options, nodes with their states, and tickets: all that does not grow with the resources.
+        """Serialise only the parts that do not grow with the number of resources: options, nodes and tickets.
 
-        Of a node's histories the name of one is left, which tells that it has any.
+        One empty `lrm_resource` is kept per node to show that the node has an operation history.
         """
 
         def outlined(element: Element) -> bytes:
@@ -87,7 +87,7 @@ class Document(Tree):
         return filtered_digest(self.root)
 
     def configuration_digest(self) -> str:
-        """Return the digest that names this configuration version."""
+        """Return the digest that identifies this configuration version."""
         return configuration_digest(self.root)
 
     @property
@@ -97,7 +97,7 @@ class Document(Tree):
         return _version(get("admin_epoch", "0"), get("epoch", "0"), get("num_updates", "0"))
 
     def section(self, name: str) -> Element | None:
-        """Return the element of a section; empty, `cib` and `all` name the root. None: unknown or not there."""
+        """Return a section's element, or None if it is unknown or absent. "", `cib` and `all` mean the root."""
         if name in ("", "cib", "all"):
             return self.root
         if name in ("status", "configuration"):
@@ -113,31 +113,31 @@ class Document(Tree):
         return [child.tag for child in self.root] == ["configuration", "status"]
 
     def apply(self, patch: Patch) -> None:
-        """Apply a patch for good; raises `PatchError` or `OldDataError` and then changes nothing."""
+        """Apply a patch and clear the undo journal. On `PatchError` or `OldDataError`, nothing is changed."""
         apply_patch(self, patch)
         self.forget_journal()
 
 
 @lru_cache(256)
 def _version(*numbers: str) -> CibVersion:
-    """Read the numbers; the same few are asked for dozens of times with each change."""
+    """Parse a version triple. The result is cached because each change reads the version dozens of times."""
     return CibVersion.of(dict(zip(VERSION_ATTRIBUTES, numbers, strict=True)))
 
 
 def _first(parent: Element, name: str) -> Element | None:
-    """What `find` does for a plain name, in a third of the time."""
+    """Return the first child with this tag. This is three times faster than `find`."""
     return next(parent.iterchildren(name), None)
 
 
 def laid_out(data: bytes) -> bytes:
-    """Return a document of ours, which stands in one line, as Pacemaker's files have it."""
+    """Convert a one-line document to Pacemaker's indented file format."""
     return Document.from_bytes(data).to_bytes()
 
 
 def enclose(shell: bytes, children: list[bytes]) -> bytes:
-    """Return the text of an element, of which `shell` is the one without children, with these children in it.
+    """Insert serialised children into `shell`, the text of an empty element.
 
-    Nothing is moved in the tree for that: lxml would walk through all of it.
+    This works on text because lxml traverses a whole subtree when it is moved.
     """
     if not children:
         return shell

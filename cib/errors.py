@@ -1,4 +1,4 @@
-"""What can be wrong with a document or a request: one exception for each kind, with Pacemaker's exit status."""
+"""Exceptions for invalid CIB documents and requests, each with the matching Pacemaker exit status."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ UNWRITABLE_STATE_WARNING = (
 
 
 class CibError(Exception):
-    """Root of all errors of this package. Whoever raises one has changed nothing."""
+    """The base class of CIB errors. An operation that raises one leaves the document unchanged."""
 
     rc = exit_codes.ERROR
-    """Exit status that a tool ends with (Pacemaker's crm_exit codes)."""
+    """The exit status for command-line tools (Pacemaker's crm_exit codes)."""
 
     def __init__(self, text: str, details: tuple[str, ...] = ()) -> None:
         super().__init__(text)
         self.text = text
         self.details = details
-        """One line for each single thing that is wrong, for people."""
+        """One human-readable line for each individual problem."""
 
 
 class RefusedError(CibError):
@@ -34,7 +34,7 @@ class RefusedError(CibError):
 
 
 class ParseError(CibError):
-    """The input is no well-formed XML, or is beyond the bounds (size, depth, document type declaration)."""
+    """The input is not well-formed XML, is too large or too deep, or has a document type declaration."""
 
     rc = exit_codes.CONFIG
 
@@ -48,31 +48,31 @@ class ParseError(CibError):
 
 
 class NotFoundError(CibError):
-    """The section, path or element that the request names is not there."""
+    """The requested section, path or element does not exist."""
 
     rc = exit_codes.NO_SUCH
 
 
 class ExistsError(CibError):
-    """An element of this name and id is already there."""
+    """An element with this tag and id already exists."""
 
     rc = exit_codes.EXISTS
 
 
 class InvalidRequestError(CibError):
-    """The request itself makes no sense (no input, unknown operation, wrong root element)."""
+    """The request is malformed: missing input, an unknown operation or a wrong root element."""
 
     rc = exit_codes.SOFTWARE
 
 
 class UnsupportedError(CibError):
-    """The request is understood but cannot be carried out here."""
+    """The request is well-formed but not supported."""
 
     rc = exit_codes.UNIMPLEMENTED
 
 
 class AccessDeniedError(CibError):
-    """The access lists do not let the user do this."""
+    """The ACLs do not allow the user to perform the request."""
 
     rc = exit_codes.INSUFFICIENT_PRIVILEGES
 
@@ -84,13 +84,13 @@ class FeatureSetError(CibError):
 
 
 class OldDataError(CibError):
-    """The input is older than what is in force, or a patch was already applied."""
+    """The input is older than the current CIB, or the patch was already applied."""
 
     rc = exit_codes.OLD
 
 
 class PatchError(CibError):
-    """A patch does not fit the document: wrong source version, a path that is missing, another digest."""
+    """A patch does not apply: its source version or digest is wrong, or a path is missing."""
 
     rc = exit_codes.ERROR
 
@@ -112,7 +112,7 @@ class NoQuorumError(CibError):
 
 
 class NotKeptError(CibError):
-    """The change is in force but could not be kept on enough disks in time; a crash may lose it."""
+    """The change was applied but did not reach enough disks in time, so a crash may lose it."""
 
     rc = exit_codes.TIMEOUT
 

@@ -1,7 +1,7 @@
-"""Carrying requests out: all of them or none, with Pacemaker's rules for versions, as one patch.
+"""Applies a list of requests to a CIB atomically, following Pacemaker's versioning rules, and produces one patch.
 
-The document is changed in place and a refused request is taken back from the journal, so that the cost of a small
-change does not depend on the size of the document.
+The document is changed in place, and a rejected request is rolled back from the undo journal. The cost of a small
+change therefore does not depend on the document's size.
 
 Source: Pacemaker's CIB manager (version triple, validation, origin attributes).
 """
@@ -33,11 +33,11 @@ from cib.values.version import VERSION_ATTRIBUTES, CibVersion
 __all__ = ["Applied", "OperationName", "Origin", "Request", "Validator", "apply_requests", "query", "read", "seal"]
 
 Validator = Callable[[Document], tuple[Report, ...]]
-"""Returns what is wrong with the configuration; anything of severity error refuses the change."""
+"""A function that validates the configuration. Any report with severity `error` rejects the change."""
 
 
 class Origin(msgspec.Struct, frozen=True):
-    """Who changes the configuration and when; kept as attributes of `cib`. Empty: not recorded."""
+    """The author and time of a configuration change, stored as attributes of `cib`. Empty fields are omitted."""
 
     written: str = ""
     """Local time as ctime prints it."""
@@ -47,7 +47,7 @@ class Origin(msgspec.Struct, frozen=True):
 
 
 class Applied(msgspec.Struct, frozen=True):
-    """What was done: the patch (None when nothing changed) and what each request returned."""
+    """The outcome of a write: the patch (None if nothing changed) and the result of each request."""
 
     patch: Patch | None
     results: tuple[bytes, ...]
@@ -62,11 +62,11 @@ def apply_requests(
     keep_status: bool = False,
     subject: Subject | None = None,
 ) -> Applied:
-    """Carry out all requests on the document, for good. Raises `CibError` and then changes nothing.
+    """Apply all requests to the document and commit them. If any raises `CibError`, nothing is changed.
 
-    `subject`: whose access lists hold; None: nobody's. `validator` is asked when anything but the status changed.
-    `keep_status`: a whole document leaves the present status in place, whatever it has of it (what a running cluster
-    knows of its resources is not in a file that somebody read a while ago).
+    The ACLs of `subject` are enforced, if given. `validator` runs if anything other than the status changed. With
+    `keep_status`, replacing the whole document preserves the current status, because the status in the input may be
+    stale.
     """
     source = document.version
     mark = document.mark()
@@ -77,7 +77,7 @@ def apply_requests(
 
 
 def read(document: Document, request: Request, subject: Subject) -> bytes:
-    """Return what a query finds in as much of the document as the user may read. Raises `CibError`."""
+    """Run a query on the part of the document that the user may read. Raise `CibError` on failure."""
     access = access_for(document, subject)
     return query(document if access is None else access.readable(document), request)
 
@@ -91,9 +91,9 @@ def perform(
     keep_status: bool = False,
     subject: Subject | None = None,
 ) -> tuple[bytes, ...]:
-    """Carry out the requests and leave them in the journal; on `CibError` they are taken back.
+    """Apply the requests and keep them in the undo journal. On `CibError`, roll them back.
 
-    Several clients' requests can so become one patch: `perform` for each, then `seal`.
+    To combine several clients' writes into one patch, call `perform` for each and then `seal`.
     """
     mark = document.mark()
     results: list[bytes] = []
@@ -114,9 +114,9 @@ def perform(
 
 
 def seal(document: Document, mark: int, source: CibVersion, *, with_digest: bool = True) -> Patch | None:
-    """Return the patch of everything since `mark`, when the version was `source`; None when nothing changed.
+    """Return the patch for all changes since `mark`, when the version was `source`, or None if nothing changed.
 
-    A patch of the configuration names the digest of the whole document, unless that takes too long (`with_digest`).
+    A configuration patch includes the digest of the whole document. Disable `with_digest` if that would be too slow.
     """
     changes = changes_of(document, document.entries_since(mark))
     if not changes:
@@ -136,12 +136,12 @@ def _perform_one(
     keep_status: bool,
     access: Access | None,
 ) -> tuple[bytes, Access | None]:
-    """Return what the request returns, and what limits the user after it."""
+    """Apply one request, and return its result and the user's permissions afterwards."""
     if request.op == "query":
         return query(document if access is None else access.readable(document), request), access
     limited = access is not None and not access.sees_all(document)
     if access is not None and limited and access.writes_nothing:
-        # Before anything is looked up: what is not there for this user need not be said in another way.
+        # Reject before any lookup, so that the error does not depend on whether the target is visible.
         raise access.refusal("change anything in the CIB")
     mark = document.mark()
     before = document.version
@@ -172,7 +172,7 @@ def _perform_one(
 
 
 def _edit(document: Document, request: Request, keep_status: bool) -> bool:
-    """Carry out the operation; returns whether it counts as a change whatever it did."""
+    """Perform a modifying request. Return whether it counts as a change even if nothing differs."""
     match request.op:
         case "modify":
             edits.modify(document, request)
@@ -215,10 +215,10 @@ def _section_of(document: Document, entry: JournalEntry) -> str:
 
 
 def _changes_kept_attributes(document: Document, entries: Sequence[JournalEntry]) -> bool:
-    """Say whether attributes of `cib` that belong to the configuration (validate-with, remote-tls-port, …) are others.
+    """Return whether configuration attributes of `cib`, such as `validate-with` or `remote-tls-port`, changed.
 
-    Pacemaker counts them as status, whose changes are on no disk: one that was acknowledged could be gone after a
-    restart. The version numbers count for themselves.
+    Pacemaker treats these changes as status updates, which are not written to disk, so a restart can lose them. The
+    version attributes are handled separately.
     """
     root = document.root
     of_root = (entry.before for entry in entries if isinstance(entry, AttributesChanged) and entry.element is root)
@@ -250,7 +250,7 @@ def _record_origin(document: Document, origin: Origin) -> None:
 
 
 def _in_xml(name: str) -> str | None:
-    """Return a name that another node sent as an attribute can hold it; lxml refuses control characters."""
+    """Replace unprintable characters in a name from another node, because lxml rejects control characters."""
     return "".join(each if each.isprintable() else "_" for each in name) or None
 
 

@@ -1,1 +1,1 @@
-"""The files of a CIB, and what a start makes of them. `cib.store` is the door, and the only one that writes."""
+"""The CIB's files on disk and their recovery at startup. All writes go through `cib.store`."""

@@ -1,4 +1,4 @@
-"""The earlier versions of the configuration that a node keeps beside cib.xml, for people who look for one of them."""
+"""Lists the earlier configuration versions that a node archives next to cib.xml."""
 
 from __future__ import annotations
 
@@ -9,36 +9,36 @@ from pathlib import Path
 import msgspec
 
 ARCHIVE = re.compile(r"cib-(\d+)\.raw$")
-"""Names of archived versions; the greatest number is the newest."""
+"""Matches the file name of an archived version. The highest number is the newest."""
 
 HEAD_BYTES = 4096
-"""So much of a document has its head for certain."""
+"""The number of leading bytes that are sure to contain the `cib` start tag."""
 _ATTRIBUTE = re.compile(r'\s([\w-]+)="([^"]*)"')
 _KNOWN_WORDS = (("", "last_written"), ("on ", "origin"), ("by ", "client"), ("for ", "user"))
 
 
 class CibHead(msgspec.Struct, frozen=True):
-    """What a document says of itself; what it does not say is empty."""
+    """The version and last-change attributes of a document's `cib` element. Missing attributes are empty."""
 
     version: str
-    """admin_epoch.epoch"""
+    """The version, as `admin_epoch.epoch`."""
     last_written: str
-    """When its configuration was changed, by the clock of the node where that was."""
+    """The time of the last configuration change, by the clock of the node that applied it."""
     origin: str
-    """The node of whoever did it."""
+    """The node from which the change was requested."""
     client: str
-    """His program."""
+    """The program that requested the change."""
     user: str
 
 
 class ArchivedCib(msgspec.Struct, frozen=True):
-    """An archived version, as far as the first lines of its file tell."""
+    """A summary of an archived CIB file, read from its first lines."""
 
     path: str
     version: str
-    """admin_epoch.epoch"""
+    """The version, as `admin_epoch.epoch`."""
     written: str
-    """When and by whom, as the document says it; parts that are not known are left out."""
+    """The time and author of the change, as far as the document records them."""
 
 
 def archived(directory: Path) -> tuple[ArchivedCib, ...]:
@@ -50,7 +50,7 @@ def archived(directory: Path) -> tuple[ArchivedCib, ...]:
 
 
 def head_of(start: bytes) -> CibHead:
-    """Read the head of a document, of which HEAD_BYTES are enough."""
+    """Parse the attributes of the `cib` element from the first HEAD_BYTES of a document."""
     text = start.decode(errors="replace")
     head = {name: unescape(value) for name, value in _ATTRIBUTE.findall(text.partition("<cib")[2].partition(">")[0])}
     return CibHead(

@@ -1,4 +1,4 @@
-"""The few file operations that the store needs, so that tests can record them and stop after any of them."""
+"""The file operations of the CIB store, isolated so that tests can simulate a power failure after any of them."""
 
 from __future__ import annotations
 
@@ -10,36 +10,36 @@ from ipc.modes import confine, make_directory
 
 
 class Files:
-    """Files in one directory, named without their directory. Errors are the system's (`OSError`)."""
+    """Access to the files of one directory by base name. Methods raise `OSError` on failure."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
 
     def prepare(self) -> None:
-        """Make the directory; nobody but its owner can read what is in it, whatever was done to the modes meanwhile."""
+        """Create the directory if needed, and reset permissions so that only the owner can read its files."""
         make_directory(self.directory, 0o750)
-        # A disk that can't be written now can be read all the same.
+        # A read-only disk must still be usable for reading.
         with suppress(OSError):
             confine(self.directory, 0o750)
             for name in self.names():
                 confine(self.directory / name, 0o600)
 
     def read(self, name: str) -> bytes | None:
-        """Return a file's content; None where there is no such file."""
+        """Return a file's content, or None if the file does not exist."""
         try:
             return (self.directory / name).read_bytes()
         except FileNotFoundError:
             return None
 
     def names(self) -> list[str]:
-        """Return the names of the regular files, sorted; none where there is no directory."""
+        """Return the sorted names of the regular files, or an empty list if the directory is missing."""
         try:
             return sorted(entry.name for entry in self.directory.iterdir() if entry.is_file())
         except FileNotFoundError:
             return []
 
     def identity(self, name: str) -> tuple[int, int, int] | None:
-        """Return what changes when anybody writes a file (inode, size, time of change); None where there is none."""
+        """Return a file's inode, size and modification time for change detection, or None if it is missing."""
         try:
             status = (self.directory / name).stat()
         except FileNotFoundError:
@@ -47,15 +47,16 @@ class Files:
         return (status.st_ino, status.st_size, status.st_mtime_ns)
 
     def write(self, name: str, content: bytes) -> None:
-        """Write a new file, in place of one that was left over, and bring its content to the disk.
+        """Create a file and sync its content, after removing any existing file of that name.
 
-        The old one is not written over: a rename that a power cut halved leaves one file with both names.
+        The old file is not overwritten in place, because a power failure during a rename can leave one inode with both
+        names.
         """
         self.remove(name)
         self._fill(self._create(name), content)
 
     def overwrite(self, name: str, position: int, content: bytes) -> None:
-        """Write into an existing file, from `position` on, and bring that to the disk."""
+        """Write to an existing file at `position` and sync the data."""
         self._fill(self._reopen(name), content, position)
 
     def _fill(self, descriptor: int, content: bytes, position: int = 0) -> None:
@@ -68,7 +69,7 @@ class Files:
         finally:
             self._close(descriptor)
 
-    # The system's calls, each of which a power cut may be the end of.
+    # Individual system calls. A power failure can interrupt any of them.
 
     def _create(self, name: str) -> int:
         return os.open(self.directory / name, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
@@ -80,18 +81,18 @@ class Files:
         return os.pwrite(descriptor, data, position)
 
     def _sync_content(self, descriptor: int) -> None:
-        # All that is needed to read the content again: its length, but not when it was written.
+        # fdatasync persists the data and the file size. The timestamps are not needed.
         os.fdatasync(descriptor)
 
     def _close(self, descriptor: int) -> None:
         os.close(descriptor)
 
     def rename(self, old: str, new: str) -> None:
-        """Let a file take the place of another, in one step."""
+        """Rename a file atomically, replacing the target."""
         (self.directory / old).rename(self.directory / new)
 
     def sync(self) -> None:
-        """Bring the names in the directory to the disk."""
+        """Sync the directory, so that created and renamed files survive a power failure."""
         descriptor = os.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)
         try:
             os.fsync(descriptor)
@@ -99,6 +100,6 @@ class Files:
             os.close(descriptor)
 
     def remove(self, name: str) -> None:
-        """Remove a file, if it is there."""
+        """Remove a file if it exists."""
         with suppress(FileNotFoundError):
             (self.directory / name).unlink()

@@ -1,12 +1,12 @@
-"""The journal beside cib.xml: versions that are on disk with one sync, until the files of the store have them.
+"""The write-ahead journal for cib.xml, which makes a configuration version durable with a single sync.
 
-Entries stand one behind the other in one file, each with its length and a checksum in front, and a number that only
-grows. The record beside cib.xml says up to which number the document contains them; whatever has a greater number was
-acknowledged since. A torn entry ends the reading: it was not acknowledged, and nothing is ever written behind it.
+Each entry has a length, a checksum and an increasing sequence number. cib.history records the last sequence number that
+cib.xml contains. Entries with higher numbers were acknowledged later. Reading stops at a torn entry: it was never
+acknowledged, and nothing is ever appended after one.
 
-The file has its length before there is something to write, and once the document contains the entries new ones take
-their place. So the disk has to write an entry only, and not also that the file has grown: that is a second write, for
-which all who write to that file system wait. What is left of old entries is told from new ones by the number.
+The file is preallocated, and is reused from the start once cib.xml contains all entries. An append then does not change
+the file size, which would need a second write that stalls all writers on the file system. Sequence numbers distinguish
+stale entries from new ones.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ from ipc.decoding import from_msgpack
 
 JOURNAL = "cib.journal"
 ENTRY_BYTES_MAX = 16 * 1024 * 1024
-"""Larger documents are written to their own files at once: not the syncs but the bytes take the time there."""
+"""Larger documents bypass the journal, because their write time is dominated by size rather than by syncs."""
 JOURNAL_BYTES_MAX = 64 * 1024 * 1024
 ROOM_BYTES = 256 * 1024
-"""So much is written ahead of small entries."""
+"""The space that is preallocated when a small entry extends the file."""
 
 _HEAD = struct.Struct(">4sI16s")
 _MAGIC = b"PKJ1"
@@ -38,34 +38,34 @@ class JournalEntry(msgspec.Struct, frozen=True):
     number: int
     point: HistoryPoint
     document: bytes
-    """As in `Persist`."""
+    """The compact XML, as in `Persist`."""
 
     def content(self) -> bytes:
-        """The document as it stands in cib.xml."""
+        """Return the document formatted as in cib.xml."""
         return laid_out(self.document)
 
 
 class _Number(msgspec.Struct, frozen=True):
-    """What is read of an entry that may not be the last."""
+    """Decodes only the sequence number of a journal entry."""
 
     number: int
 
 
 class Journal:
-    """Invariant: what `append` returned for is found by `newest` until `clear`, whatever happens in between."""
+    """The journal file. Once `append` returns, the entry survives any crash until `clear` is called."""
 
     def __init__(self, files: Files, number: int = 0) -> None:
-        """`number`: up to which the record knows the journal; what was in it may be gone from the file."""
+        """Continue after `number`, the last sequence number in cib.history. The file may no longer contain it."""
         self._files = files
         self._size = 0
         self._length = 0
-        """Of the file; 0: it is to be made, since nothing is known of what is in it."""
+        """The file length. 0 means that the content is unknown and the file must be recreated."""
         self._is_open = False
         self.number = number
-        """The greatest number that was given to an entry."""
+        """The highest sequence number assigned so far."""
 
     def newest(self) -> JournalEntry | None:
-        """Return the last of the whole entries that follow each other from the beginning of the file."""
+        """Return the newest entry, stopping at the first torn or stale one. Return None if there is none."""
         data = self._files.read(JOURNAL) or b""
         found = None
         start = last = 0
@@ -87,15 +87,15 @@ class Journal:
         return entry
 
     def takes(self, document: bytes) -> bool:
-        """Whether there is room for a document: not before the first `clear`, nor behind what the disk refused."""
+        """Return whether a document can be appended. It cannot before the first `clear` or after a failed write."""
         return self._is_open and len(document) <= ENTRY_BYTES_MAX and self._size < JOURNAL_BYTES_MAX
 
     def append(self, point: HistoryPoint, document: bytes) -> None:
-        """Bring a version to the disk. Raises `OSError`."""
+        """Append a version and sync it to disk. Raise `OSError` on failure."""
         self.number += 1
         content = msgspec.msgpack.encode(JournalEntry(self.number, point, document))
         data = _HEAD.pack(_MAGIC, len(content), _checksum(content)) + content
-        # Until it is known to be whole, nothing may stand behind it.
+        # Nothing may be appended after an entry that could be torn.
         self._is_open = False
         length, self._length = self._length, 0
         end = self._size + len(data)
@@ -111,16 +111,16 @@ class Journal:
         self._is_open = True
 
     def close(self) -> None:
-        """Take no more entries until `clear`."""
+        """Accept no more entries until `clear` is called."""
         self._is_open = False
 
     def clear(self) -> None:
-        """Everything is in the store's files, and the record says so: the next entry is the first again."""
+        """Start again at the beginning of the file. cib.xml and cib.history must already contain all entries."""
         self._size = 0
         self._is_open = True
 
     def drop(self) -> None:
-        """Remove the file, all of which the store's files have: old entries have what is to be read no more."""
+        """Delete the journal to erase secrets in old entries. The store's other files must be up to date."""
         self._files.remove(JOURNAL)
         self._length = 0
 

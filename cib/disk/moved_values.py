@@ -1,6 +1,6 @@
-"""Values that went out of the configuration into files of the nodes, and what earlier documents still have of them.
+"""Removes a secret's value from archived CIBs after it has moved from the configuration to a file on the nodes.
 
-Documents are looked through as text: there are hundreds of earlier ones, and nothing else in them may change.
+The documents are processed as text, because there can be hundreds and nothing else in them may change.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ Pair = tuple[bytes, bytes]
 
 
 def moved_values(document: bytes) -> frozenset[Pair]:
-    """The pairs of a document whose values are in files."""
+    """Return the nvpairs of a document whose values are stored in secret files."""
     found = set()
     place = document.find(_MARK)
     while place >= 0:
@@ -30,7 +30,7 @@ def moved_values(document: bytes) -> frozenset[Pair]:
 
 
 def _attributes(document: bytes, start: int) -> dict[bytes, bytes]:
-    """Those of the nvpair that begins there; none where it is something else."""
+    """Return the id, name and value of the nvpair at offset `start`, or an empty dict for any other element."""
     pair = _PAIR.match(document, start)
     if pair is None:
         return {}
@@ -38,7 +38,7 @@ def _attributes(document: bytes, start: int) -> dict[bytes, bytes]:
 
 
 def without_values(document: bytes, pairs: frozenset[Pair]) -> bytes:
-    """An earlier document as if the values of these pairs had been in files then, too."""
+    """Return the document with the values of the given nvpairs replaced by the secret placeholder."""
     for identifier, name in sorted(pairs):
         place = document.find(identifier)
         while place >= 0:
@@ -47,12 +47,12 @@ def without_values(document: bytes, pairs: frozenset[Pair]) -> bytes:
             is_meant = (attributes.get(b"id"), attributes.get(b"name")) == (identifier, name)
             if is_meant and attributes.get(b"value", MARK.encode()) != MARK.encode():
                 document = document[:start] + _marked(document, start)
-                place = start  # what stands behind it has moved
+                place = start  # The replacement shifted all later offsets.
             place = document.find(identifier, place + 1)
     return document
 
 
 def _marked(document: bytes, start: int) -> bytes:
-    """What follows from there on, with the mark in place of the first value."""
+    """Return the text from `start` onwards, with the first value replaced by the secret placeholder."""
     value = next(found for found in _ATTRIBUTE.finditer(document, start) if found[1] == b"value")
     return document[start : value.start()] + b" value=" + _MARK + document[value.end() :]

@@ -1,8 +1,8 @@
-"""What a node makes of the files it finds when it starts: the pure part of the store.
+"""Chooses the CIB to use at startup from the files on disk. This module performs no I/O.
 
-A document on disk is ours when its digest is that of a version in the record beside it. Writing puts the record before
-the document, with the version that is being replaced in it, so that after a crash between any two steps the document is
-still one of the two that the record names; anything else was edited by hand.
+cib.xml is unedited if its digest matches a version in the record, cib.history. The store writes the record first, with
+both the new and the previous version. After a crash at any step, cib.xml therefore matches one of the two. Any unknown
+digest indicates a manual edit.
 """
 
 from __future__ import annotations
@@ -26,28 +26,28 @@ from ipc import exit_codes
 from ipc.decoding import from_json
 
 Archives = Callable[[], Iterable[tuple[str, bytes]]]
-"""Gives name and content of what is archived, newest first."""
+"""A function that yields the name and content of each archived version, newest first."""
 
 
 class StoreRecord(msgspec.Struct, frozen=True):
-    """The content of the sidecar file, written as one."""
+    """The content of cib.history, which is written atomically."""
 
     format: int
     point: HistoryPoint
-    """The version that the document has, once the write is complete."""
+    """The version of cib.xml once the write is complete."""
     before: HistoryPoint | None
-    """The version that the document had before this write."""
+    """The version of cib.xml before this write."""
     journal: int = 0
-    """The number of the last entry of the journal that `point` contains."""
+    """The sequence number of the last journal entry that `point` includes."""
     journal_before: int = 0
-    """The same for `before`."""
+    """The sequence number of the last journal entry that `before` includes."""
 
 
 FORMAT = 1
 
 
 class DocumentOrigin(Enum):
-    """Where the document that is used comes from."""
+    """The source of the CIB that a node loads at startup."""
 
     OURS = "the version that was written last"
     EDITED = "cib.xml was edited"
@@ -57,7 +57,7 @@ class DocumentOrigin(Enum):
 
 
 class DivergentDocument(msgspec.Struct, frozen=True):
-    """A document that is not used, to be kept aside for people."""
+    """A rejected document that is to be saved as a conflicting copy for the administrator."""
 
     content: bytes
     reason: str
@@ -65,7 +65,7 @@ class DivergentDocument(msgspec.Struct, frozen=True):
 
 
 class Start(msgspec.Struct, frozen=True):
-    """What to start with."""
+    """The CIB chosen at startup, with its history, its origin and any warnings."""
 
     document: bytes
     point: HistoryPoint
@@ -75,21 +75,21 @@ class Start(msgspec.Struct, frozen=True):
 
 
 class UnusableError(CibError):
-    """There is a document that can't be used, and no earlier one that could take its place."""
+    """cib.xml cannot be used, and no archived version is available to replace it."""
 
     rc = exit_codes.CONFIG
 
 
 def encode_record(point: HistoryPoint, before: HistoryPoint | None, journal: int = 0, journal_before: int = 0) -> bytes:
-    """Return the sidecar's content: JSON, one line."""
+    """Return the content of cib.history as one line of JSON."""
     if before is not None and any(entry.digest == before.digest for entry in point.recent):
-        # Its past is the beginning of the new version's, no need to write it twice.
+        # The previous history is a prefix of the new one, so store it only once.
         before = msgspec.structs.replace(before, recent=())
     return msgspec.json.encode(StoreRecord(FORMAT, point, before, journal, journal_before)) + b"\n"
 
 
 def decode_record(data: bytes | None) -> StoreRecord | None:
-    """Read a sidecar; None for what is none (then nothing is known of any version)."""
+    """Parse cib.history. Return None if it is missing, damaged or in an unknown format."""
     if data is None:
         return None
     try:
@@ -113,9 +113,9 @@ def decide(
     empty: Callable[[], Document],
     source: str,
 ) -> Start:
-    """Say what to start with. `archive_listing` returns name and content of what is archived, newest first.
+    """Choose the CIB to start with, given the contents of cib.xml (`found`) and cib.history (`sidecar`).
 
-    Raises `UnusableError` with line and column where nothing can be used.
+    Raise `UnusableError`, with the line and column of the problem, if no version is usable.
     """
     record = decode_record(sidecar)
     warnings = () if record is not None or sidecar is None else (f"the record beside {source} is damaged",)
@@ -125,7 +125,7 @@ def decide(
         document = Document.from_bytes(found, source)
         _require_valid(document, found, validator, source)
     except CibError as error:
-        # A version that we wrote ourselves is used even if a newer grammar would refuse it: it was in force.
+        # Accept a version that the store wrote even if the current schema rejects it: the cluster was using it.
         own = _own(found, record, source)
         return own if own is not None else _instead(found, error, record, archives, source)
     digest = document.configuration_digest()
@@ -139,19 +139,19 @@ def decide(
 
 
 class UnstoredVersion(msgspec.Struct, frozen=True):
-    """The journal has a version that the store's files have not."""
+    """The state of cib.xml when the journal holds a newer version."""
 
     base: HistoryPoint | None
-    """The version that cib.xml has; None: it is missing, or not as we wrote it."""
+    """The version of cib.xml, or None if the file is missing or was edited."""
     number: int
     """The last entry of the journal that cib.xml contains."""
 
 
 def unfinished(record: StoreRecord | None, found: bytes | None, newest: int) -> UnstoredVersion | None:
-    """Say whether entry `newest` of the journal was acknowledged after what the files hold.
+    """Return the state of cib.xml if journal entry `newest` is more recent and must be replayed, or else None.
 
-    Without a record nothing is known of the journal either: somebody made a new beginning. A document that was restored
-    from an archive goes before the journal, too.
+    The journal is ignored if cib.history is missing, which indicates a deliberate reset. A cib.xml restored from an
+    archive also takes precedence over the journal.
     """
     if record is None:
         return None
@@ -163,7 +163,7 @@ def unfinished(record: StoreRecord | None, found: bytes | None, newest: int) -> 
     elif digest and (known := point_of(record, digest)) is not None:
         if record.before is None or known.version <= record.before.version:
             return None
-        # Of a write that the disk refused after the document had its name: whether that was safe was not known.
+        # An earlier write failed after renaming cib.xml, so the store did not know whether it was durable.
         base = UnstoredVersion(known, record.journal_before)
     else:
         base = UnstoredVersion(None, record.journal)
@@ -178,7 +178,7 @@ def _digest_of(found: bytes | None) -> str:
 
 
 def point_of(record: StoreRecord, digest: str) -> HistoryPoint | None:
-    """Return the history of the version with this digest, as far as the record knows it."""
+    """Return the history of the version with this digest, or None if the record does not list it."""
     for point in (record.point, record.before):
         if point is not None and point.digest == digest:
             return point
@@ -196,7 +196,7 @@ def _own(found: bytes, record: StoreRecord | None, source: str) -> Start | None:
         return None
     sections = [name_of(child) for child in elements(document.root)]
     if sections not in (["configuration"], ["configuration", "status"]):
-        # The digest says nothing of what else stands in it.
+        # The digest does not cover other top-level elements.
         return None
     known = point_of(record, document.configuration_digest()) if record is not None else None
     return Start(found, known, DocumentOrigin.OURS) if known is not None else None
@@ -209,10 +209,10 @@ def _require_valid(document: Document, content: bytes, validator: Validator, sou
 
 
 def file_errors(document: Document, content: bytes, validator: Validator, source: str) -> tuple[Report, ...]:
-    """Return why a cib.xml may not be used, with file, line and column; `document` was read from `content`.
+    """Return the errors that make a cib.xml unusable, with file, line and column. `content` is its raw text.
 
-    Besides what is no valid configuration, one that a later software wrote is refused: no change of such a document is
-    accepted, so that a cluster could not even record what runs.
+    A document with a newer feature set is also rejected. Every change to it would fail, so the cluster could not even
+    record operation results.
     """
     errors = [report for report in validator(document) if report.severity == "error"]
     wanted = document.root.get("crm_feature_set", "")
@@ -234,7 +234,7 @@ def _on_disk(version: CibVersion) -> CibVersion:
 
 
 def _edited(document: Document, record: StoreRecord, archives: Archives, source: str) -> Start:
-    """An edit of the newest version becomes the next one; an edit of an older version cannot stand over later ones."""
+    """Accept a manual edit of the newest version as the next version. Reject an edit of an older version."""
     newest, claimed = record.point, document.version
     if claimed.configuration < newest.version.configuration:
         reason = (
@@ -286,7 +286,7 @@ def _without_document(
 
 
 def _newest_good(record: StoreRecord | None, archives: Archives) -> tuple[bytes, HistoryPoint] | None:
-    """Return the newest archived document that the record knows, with its history."""
+    """Return the newest archived document that cib.history lists, with its history."""
     if record is None:
         return None
     for name, content in archives():

@@ -1,1 +1,1 @@
-"""What each request does to a document. `cib.operations` is the door: it carries requests out, all or none."""
+"""The individual CIB operations. The entry point, `cib.operations`, applies them atomically."""

@@ -1,4 +1,4 @@
-"""What each modifying operation does to a document; versions and validation are `operations`' business.
+"""The operations that modify a CIB. Versioning and validation are handled by `cib.operations`.
 
 Source: Pacemaker's CIB operations create, modify, replace, delete, erase, bump and patch.
 """
@@ -28,14 +28,14 @@ _EMPTY_CONTENT = b"<cib><configuration><crm_config/><nodes/><resources/><constra
 
 
 def modify(document: Document, request: Request) -> None:
-    """Merge the input into what it names; raises `NotFoundError`."""
+    """Merge the request's XML into the matching element. Raise `NotFoundError` if there is none."""
     if request.xpath:
         _modify_matches(document, request)
         return
     element = input_of(request)
     section = document.section(request.section)
     if section is None:
-        # Sections that need not be there are as good as empty ones; if the change is refused it is gone again.
+        # Treat a missing optional section as empty. It is removed again if the change is rejected.
         section = create_section(document, request.section)
     if section is None:
         section = section_of(document, request)
@@ -63,7 +63,10 @@ def _modify_matches(document: Document, request: Request) -> None:
 
 
 def create(document: Document, request: Request) -> None:
-    """Append the input (or its children, when it is the section itself); raises `ExistsError`."""
+    """Append the request's XML to its section. Raise `ExistsError` if the element already exists.
+
+    If the XML is the section element itself, its children are appended.
+    """
     element = input_of(request)
     if request.xpath:
         raise InvalidRequestError("create works on a section, not on an XPath")
@@ -89,7 +92,10 @@ def create(document: Document, request: Request) -> None:
 
 
 def replace(document: Document, request: Request, *, keep_status: bool = False) -> bool:
-    """Put the input in the place of what it names. Returns whether that counts as a change though nothing differs."""
+    """Replace the matching element with the request's XML.
+
+    Return whether the version must be incremented even if nothing differs.
+    """
     element = input_of(request)
     if request.xpath:
         found = matches(document, request)
@@ -137,7 +143,7 @@ def _replace_all(document: Document, element: Element, *, keep_status: bool) -> 
 
 
 def _become_but_status(document: Document, wanted: Element, present: Element) -> None:
-    """As `become`, but the status stays: it may be several times as large as all the rest, and is only passed over."""
+    """Make the document equal to `wanted`, but skip the status section, which can be much larger than the rest."""
     apply_changes(document, compare(document.root, wanted, unchanged=present))
     if document.to_bytes_without_status() != Document(wanted).to_bytes_without_status():
         raise PatchError(_UNREACHED)
@@ -147,7 +153,7 @@ _UNREACHED = "the new document could not be reached by a patch"
 
 
 def become(document: Document, wanted: Element) -> None:
-    """Make the document equal to `wanted` by the changes between them, so that a patch can be read off."""
+    """Make the document equal to `wanted` by applying their differences, so that the journal yields a small patch."""
     apply_changes(document, compare(document.root, wanted))
     if document.digest() != Document(wanted).digest():
         raise PatchError(_UNREACHED)
@@ -161,7 +167,7 @@ def _descendant(start: Element, wanted: Element) -> Element | None:
 
 
 def delete(document: Document, request: Request) -> None:
-    """Remove what the input or the XPath names; that nothing matches is success."""
+    """Remove the elements that the request's XML or XPath matches. It is not an error if nothing matches."""
     if request.xpath:
         _delete_matches(document, request)
         return
@@ -202,7 +208,7 @@ def _delete_matches(document: Document, request: Request) -> None:
 
 
 def erase(document: Document) -> None:
-    """Empty the document; its attributes stay, admin_epoch counts up."""
+    """Empty the document and increment `admin_epoch`. The other root attributes are kept."""
     for child in list(document.root):
         document.remove(child)
     for child in list(parse_input(_EMPTY_CONTENT, "erase")):
@@ -211,12 +217,12 @@ def erase(document: Document) -> None:
 
 
 def bump(document: Document) -> None:
-    """Count the epoch up without any other change."""
+    """Increment the epoch without any other change."""
     document.set_attribute(document.root, "epoch", str(document.version.epoch + 1))
 
 
 def patch(document: Document, request: Request) -> None:
-    """Apply a patch that a tool made, of either format; raises `PatchError` or `OldDataError`."""
+    """Apply a client's patch in format 1 or 2. Raise `PatchError` or `OldDataError` if it does not apply."""
     if is_format1(parse_input(request.xml, "patch")):
         apply_input(document, request.xml, with_versions=True)
     else:
@@ -224,9 +230,9 @@ def patch(document: Document, request: Request) -> None:
 
 
 def upgrade(document: Document) -> bytes:
-    """Bring the document to the newest grammar that it can be brought to; nothing changes when it is there.
+    """Upgrade the document to the newest possible schema version, unless it already has that version.
 
-    Returns what was lost on the way, a sentence a line. Raises `SchemaError` where it conforms to no grammar.
+    Return warnings about lost settings, one per line. Raise `SchemaError` if the document matches no schema.
     """
     result = upgraded(document.root)
     if not result.version:

@@ -1,4 +1,4 @@
-"""Merging an element into another: what `modify` does. Nothing is ever deleted by it.
+"""Merges one XML element into another for the `modify` operation. A merge never deletes anything.
 
 Source: Pacemaker's CIB operation modify.
 """
@@ -16,7 +16,7 @@ _INCREMENT = re.compile(r"(?P<name>[^+=]+)(?:\+\+|\+=(?P<amount>.*))$")
 
 
 def merge(document: Document, target: Element, source: Element, *, score_update: bool) -> None:
-    """Set the attributes of `source` on `target`, and merge its children or append them; `source` is used up."""
+    """Copy the attributes of `source` to `target`, and merge or append its children. This consumes `source`."""
     for name, value in source.attrib.items():
         key, text = str(name), str(value)
         if score_update:
@@ -35,9 +35,9 @@ def merge(document: Document, target: Element, source: Element, *, score_update:
 
 
 def incremented(name: str, old: str | None, new: str) -> str:
-    """Return the value to store for `name++` and `name+=N`; any other value as it is.
+    """Evaluate `name++` or `name+=N` against the old value. Return any other value unchanged.
 
-    An old value that is no score counts 0. Without an old value the text is stored as it is.
+    An old value that is not a score counts as 0. Without an old value, the text is stored literally.
     """
     match = _INCREMENT.match(new) if old is not None and "+" in new else None
     if match is None or match.group("name") != name:

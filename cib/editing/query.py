@@ -1,4 +1,4 @@
-"""Reading a CIB: a section, or what an XPath expression matches.
+"""Queries a CIB by section or XPath expression.
 
 Source: Pacemaker's CIB operation query.
 """
@@ -15,9 +15,9 @@ from cib.tree.xml import Element, add_element, is_comment, new_element, select, 
 
 
 def query(document: Document, request: Request) -> bytes:
-    """Return the XML that the request asks for, in one line; raises `NotFoundError`.
+    """Return the XML that a query matches, on one line. Raise `NotFoundError` if nothing matches.
 
-    One matching element is returned itself, several matches stand in an `xpath-query` element.
+    A single element is returned directly. Multiple matches are wrapped in an `xpath-query` element.
     """
     if not request.xpath:
         section = section_of(document, request)
@@ -39,7 +39,7 @@ def query(document: Document, request: Request) -> bytes:
 
 
 def found_by(document: Document, request: Request) -> list[Element]:
-    """Return the elements of the document that a query is about; raises `NotFoundError`."""
+    """Return the elements that a query matches. Raise `NotFoundError` if there are none."""
     if not request.xpath:
         return [section_of(document, request)]
     found = select_elements(document.root, request.xpath)

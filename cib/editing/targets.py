@@ -1,4 +1,4 @@
-"""What a request works on: its input, and the elements that its section or XPath names."""
+"""Parses a request's XML input and finds the elements that its section or XPath selects."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from cib.values.section_names import CONFIGURATION_SECTIONS, SECTIONS
 
 _PLAIN_PATH = re.compile(r"(?:/[A-Za-z_][\w.-]*(?:\[@id='[^'\]]*'\])?)+$")
 _ALWAYS_DIRECT = frozenset({("status", "node_state"), ("nodes", "node")})
-"""Elements that stand only directly in their section: looked up instead of searched for."""
+"""Elements that are always direct children of their section, and so can be found through the index."""
 
 
 def input_of(request: Request) -> Element:
-    """Return the request's input; of an input `cib` for a section only that section counts."""
+    """Parse the request's XML. If it is a whole CIB and the request names a section, return only that section."""
     element = parse_input(request.xml, request.op)
     if element.tag != "cib" or request.section in ("", "cib", "all") or request.xpath:
         return element
@@ -27,7 +27,7 @@ def input_of(request: Request) -> Element:
 
 
 def detached(element: Element) -> Element:
-    """Return the element after taking it out of its parent, if it has one."""
+    """Remove an element from its parent, if any, and return it."""
     parent = element.getparent()
     if parent is not None:
         parent.remove(element)
@@ -45,7 +45,7 @@ def section_of(document: Document, request: Request) -> Element:
 
 
 def create_section(document: Document, name: str) -> Element | None:
-    """Append the empty element of a known section that is missing, and return it; None for an unknown name."""
+    """Create a missing section and return its empty element. Return None if the name is unknown."""
     if name not in SECTIONS:
         return None
     parent = document.root
@@ -62,7 +62,7 @@ def create_section(document: Document, name: str) -> Element | None:
 def matches(document: Document, request: Request) -> list[Element]:
     """Return the elements that the request's XPath matches, in document order.
 
-    A plain path of ids is resolved by the index: it costs the same in a large document.
+    A simple path of tags and ids is resolved through the index, so its cost does not depend on the document's size.
     """
     if not request.multiple and _PLAIN_PATH.match(request.xpath):
         found = document.find(request.xpath)

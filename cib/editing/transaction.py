@@ -18,17 +18,17 @@ _COMMAND = "cib_command"
 _INPUT = "cib_calldata"
 _PREFIX = "cib_"
 _NAMES = {"apply_diff": "patch"}
-"""Operations that have another name there."""
+"""Maps Pacemaker's operation names to ours where they differ."""
 _XPATH, _MULTIPLE, _CAN_CREATE, _SCORE_UPDATE = 0x2, 0x4, 0x8, 0x800
-"""Bits of cib_callopt that mean something here; the others say how an answer travels."""
+"""The supported bits of `cib_callopt`. The others only control how the reply is delivered."""
 _DRY_RUN = 0x200
 
 
 def read_transaction(data: bytes) -> tuple[Request, ...]:
-    """Return the requests in their order.
+    """Parse a `cib_transaction` document into its requests, in order.
 
-    Raises `NotFoundError` where the document is no transaction, `UnsupportedError` for a command that has no place in
-    one (a query, or anything for one node), `InvalidRequestError` for one that makes no sense.
+    Raise `NotFoundError` if the document is not a transaction, `UnsupportedError` for a query or a node-specific
+    command, and `InvalidRequestError` for a malformed command.
     """
     root = parse_input(data, "a transaction")
     if root.tag != ROOT:

@@ -1,1 +1,1 @@
-"""Whether a document conforms to the grammar, and where and why it does not."""
+"""Schema validation of CIB documents, with errors that give the location and the reason."""

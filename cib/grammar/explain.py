@@ -1,7 +1,7 @@
-"""Why a document does not conform to the grammar, in words: element, line, what stands there, what is allowed.
+"""Explains why a document fails schema validation: the element, the line, the value found and the values allowed.
 
-libxml2 decides whether a document is valid and does so fast; this slow way is only taken for one that is not, because
-its messages do not tell people what to do.
+libxml2 validates quickly, but its messages do not help users to fix the error. This slower validator runs only on
+documents that libxml2 has rejected.
 """
 
 from __future__ import annotations
@@ -29,18 +29,18 @@ from cib.values.element import Element, name_of
 from cib.values.reports import REPORTS_MAX, Report
 
 ELEMENTS_MAX = 20_000
-"""More elements of one document are not looked at, so that the cost is bounded."""
+"""The maximum number of elements examined per document, to bound the cost."""
 
 
 def explain(grammar: Grammar, root: Element) -> tuple[Report, ...]:
-    """Return what is wrong with a document, in document order; empty when nothing was found within the bounds."""
+    """Return a document's schema errors in document order. The result is empty if none is found within the limits."""
     explanation = _Explanation()
     explanation.element(root, grammar.start)
     return tuple(explanation.reports)
 
 
 class _Explanation:
-    """Follows the document through the grammar; after an error it goes on as if the place were right."""
+    """Validates a document against the schema and collects errors, continuing after each one."""
 
     def __init__(self) -> None:
         self.reports: list[Report] = []
@@ -52,7 +52,7 @@ class _Explanation:
         return len(self.reports) >= REPORTS_MAX or self._seen >= ELEMENTS_MAX
 
     def element(self, element: Element, pattern: Pattern) -> Pattern:
-        """Take an element where `pattern` is allowed; returns what is allowed after it."""
+        """Validate an element against `pattern`, and return the pattern for the content that may follow it."""
         if self._enough:
             return pattern
         self._seen += 1
@@ -62,7 +62,7 @@ class _Explanation:
             self._unknown_element(element, pattern)
             return pattern
         if name == "status":
-            # Anything goes inside, and there may be a lot of it.
+            # The status section is unconstrained and can be large.
             return end_tag(opened, lenient=True)
         opened = self._attributes(element, opened)
         closed = close_tag(opened)
@@ -96,7 +96,7 @@ class _Explanation:
                 opened = following
         return opened
 
-    # what is said
+    # Error messages
 
     def _say(self, element: Element, code: str, text: str, attribute: str = "", value: str = "") -> None:
         identity = element.get("id", "") or element.get("id-ref", "")
@@ -132,7 +132,7 @@ class _Explanation:
         self._say(element, "schema.value", text, name, value)
 
     def _missing_attribute(self, element: Element, opened: Pattern) -> None:
-        # One that is there has a wrong value, which is told already.
+        # If a required attribute is present, its invalid value was already reported.
         needed = [
             tuple(name for name in each if name not in element.attrib) for each in _needed(opened, attributes=True)
         ]
@@ -154,7 +154,7 @@ class _Explanation:
             self._say(element, "schema.element.missing", f"an element is missing inside: {needed}")
 
     def _completing_attributes(self, element: Element, opened: Pattern) -> list[str]:
-        """Return the attributes of which each alone would make the element complete as it is."""
+        """Return each attribute that would make the element valid if it alone were added."""
         found: list[str] = []
         for name in dict.fromkeys(each.name for each in _open_attributes(opened) if each.name is not None):
             pattern = close_tag(take_attribute(opened, name, lambda _: True))
@@ -206,7 +206,7 @@ _Names = tuple[str, ...]
 
 
 def _needed(pattern: Pattern, *, attributes: bool) -> list[_Names]:
-    """Return the sets of attributes (or of elements) that would complete the place, none with more than it needs."""
+    """Return the minimal sets of missing attributes (or elements) that would satisfy the pattern."""
     found = _alternatives(pattern, attributes=attributes)
     return [each for each in found if not any(set(other) < set(each) for other in found)]
 
@@ -250,6 +250,5 @@ def _tags(names: _Names) -> str:
 
 
 def _meant(word: str, known: list[str]) -> str:
-    # Imported when somebody has to be told: a twentieth of what a tool costs that only reads a valid document.
     close = get_close_matches(word, known, n=1)
     return f" (did you mean '{close[0]}'?)" if close else ""

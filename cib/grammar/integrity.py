@@ -1,6 +1,6 @@
-"""What our grammars do not say: ids are unique, references lead somewhere, numbers can be counted up.
+"""Validity checks beyond the schema: unique ids, resolvable references, and version numbers within range.
 
-All of them make a document invalid, as in Pacemaker, whose grammars type ids and references as XML ids.
+A violation makes the document invalid, as in Pacemaker, whose schemas use the XML ID and IDREF types.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ from cib.values.element import Element, name_of
 from cib.values.reports import REPORTS_MAX, Report
 
 Reference: TypeAlias = tuple[Element, str, str]
-"""An element, the attribute by which it names another, and the id that it names."""
+"""A referring element, its referring attribute, and the id of the target."""
 
 _FREE_IDS = frozenset({"node", "obj_ref", "acl_target"})
-"""Elements whose id is plain text."""
+"""Elements whose id is free text and need not be unique."""
 REFERENCES_BY_ID = frozenset({"resource_ref", "role", "role_ref"})
-"""Elements whose id names another element."""
+"""Elements whose id is a reference to another element."""
 REFERENCE_ATTRIBUTES: dict[str, tuple[str, ...]] = {
     **{tag: kind.refers_by for tag, kind in OBJECTS.items() if kind.refers_by},
     "acl_permission": ("reference",),
@@ -29,20 +29,19 @@ REFERENCE_ATTRIBUTES: dict[str, tuple[str, ...]] = {
     "deny": ("ref",),
 }
 REFERRING = frozenset({"id", "id-ref"}.union(*REFERENCE_ATTRIBUTES.values()))
-"""Every attribute that names another element in some."""
+"""All attribute names that can hold a reference."""
 
 
 NUMBER_MAX = 2_000_000_000
-"""Greatest number of a version triple that is taken from outside; Pacemaker counts in 32 bits with a sign."""
+"""The largest version component accepted in input. Pacemaker uses signed 32-bit integers."""
 
 _TAGS_MAY_NAME_ANYTHING: Version = (3, 3)
 
 
 def integrity(root: Element, claim: str = "") -> tuple[Report, ...]:
-    """Return ids that are used twice, references that lead nowhere, in document order.
+    """Report duplicate ids and dangling references in document order, up to REPORTS_MAX.
 
-    `claim` is the version to judge by, where it is not the one that the document claims. Of more than REPORTS_MAX the
-    first are returned.
+    `claim` overrides the schema version in the document's `validate-with`.
     """
     configuration = root.find("configuration")
     if configuration is None:
@@ -53,7 +52,7 @@ def integrity(root: Element, claim: str = "") -> tuple[Report, ...]:
 
 
 def version_problems(root: Element) -> list[Report]:
-    """Return the numbers of the version triple that no program could count up."""
+    """Report version components that are too large to be incremented safely."""
     found: list[Report] = []
     for name in VERSION_ATTRIBUTES:
         digits = root.get(name, "0").strip().lstrip("+0")
@@ -64,18 +63,18 @@ def version_problems(root: Element) -> list[Report]:
 
 
 def names_in(element: Element, version: Version) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the ids that an element and what is in it have, and those that they name."""
+    """Return the ids defined and the ids referenced by an element and its descendants."""
     owned, references = _names(version, element)
     return tuple(identity for _, identity in owned), tuple(wanted for _, _, wanted in references)
 
 
 def references_in(element: Element, version: Version) -> list[Reference]:
-    """Return by what an element and what is in it name others."""
+    """Return the references made by an element and its descendants."""
     return _names(version, element)[1]
 
 
 def missing_references(root: Element, references: Iterable[Reference], claim: str) -> tuple[Report, ...]:
-    """Return those of some references to which nothing in a document answers; `claim` is as its `validate-with`."""
+    """Report each of `references` whose target is not in the document. `claim` is the schema name."""
     configuration, wanted = root.find("configuration"), list(references)
     if configuration is None or not wanted or claim == NONE:
         return ()
@@ -84,7 +83,7 @@ def missing_references(root: Element, references: Iterable[Reference], claim: st
 
 
 def _names(version: Version, top: Element) -> tuple[list[tuple[Element, str]], list[Reference]]:
-    """Return which elements have which ids, and by which attributes they name others."""
+    """Return the (element, id) definitions and the references in a subtree."""
     by_id = REFERENCES_BY_ID if version >= _TAGS_MAY_NAME_ANYTHING else REFERENCES_BY_ID | {"obj_ref"}
     owned: list[tuple[Element, str]] = []
     references: list[Reference] = []

@@ -1,6 +1,6 @@
-"""RELAX NG patterns and their derivatives: what a grammar allows after a part of a document was read.
+"""RELAX NG patterns and their derivatives. A derivative describes the input allowed after a given prefix.
 
-Patterns are interned, so that equal ones are identical and derivatives can be remembered.
+Patterns are interned, so that they can be compared by identity and their derivatives can be cached.
 
 Source: James Clark, "An algorithm for RELAX NG validation".
 """
@@ -18,33 +18,32 @@ class Pattern:
 
 
 class Empty(Pattern):
-    """Matches nothing more."""
+    """Matches only empty content."""
 
     __slots__ = ()
 
 
 class NotAllowed(Pattern):
-    """Matches nothing at all."""
+    """Never matches."""
 
     __slots__ = ()
 
 
 class Text(Pattern):
-    """Any text."""
+    """Matches any text."""
 
     __slots__ = ()
 
 
 class Value(Pattern):
-    """One word."""
+    """Matches one literal value."""
 
     __slots__ = ("text",)
     text: str
 
 
 class Data(Pattern):
-    """A value of a datatype, restricted by a regular expression where there is one, by a greatest number (0: none) and
-    by words that it may not be."""
+    """Matches a value of a datatype, optionally restricted by a regex, a maximum (0 for none) and excluded values."""
 
     __slots__ = ("banned", "kind", "most", "regex")
     kind: str
@@ -54,7 +53,7 @@ class Data(Pattern):
 
 
 class AttributePattern(Pattern):
-    """An attribute; `name` None: any."""
+    """Matches an attribute. If `name` is None, any name matches."""
 
     __slots__ = ("content", "name")
     name: str | None
@@ -62,7 +61,7 @@ class AttributePattern(Pattern):
 
 
 class ElementPattern(Pattern):
-    """An element; its content is looked up when it is needed, because definitions are recursive."""
+    """Matches an element. The content pattern is resolved lazily because definitions can be recursive."""
 
     __slots__ = ("content", "name")
     name: str | None
@@ -76,31 +75,31 @@ class _Pair(Pattern):
 
 
 class ChoicePattern(_Pair):
-    """Either of two."""
+    """Matches either of two patterns."""
 
     __slots__ = ()
 
 
 class GroupPattern(_Pair):
-    """Both, one after the other (attributes in any order)."""
+    """Matches two patterns in sequence. Attributes may appear in any order."""
 
     __slots__ = ()
 
 
 class Interleave(_Pair):
-    """Both, mixed."""
+    """Matches two patterns whose items may be interleaved in any order."""
 
     __slots__ = ()
 
 
 class After(_Pair):
-    """The rest of an element's content, then the rest after the element."""
+    """Matches the remaining content of an open element (`left`), then the content after its end tag (`right`)."""
 
     __slots__ = ()
 
 
 class OneOrMore(Pattern):
-    """Repeated."""
+    """Matches one or more repetitions of a pattern."""
 
     __slots__ = ("inner",)
     inner: Pattern
@@ -117,7 +116,7 @@ NOT_ALLOWED = _constant(NotAllowed, nullable=False)
 TEXT = _constant(Text, nullable=True)
 
 
-# Patterns made so far.
+# Interned patterns.
 _pairs: dict[tuple[type[_Pair], Pattern, Pattern], _Pair] = {}
 _repeats: dict[Pattern, OneOrMore] = {}
 
@@ -132,7 +131,7 @@ def _pair(kind: type[_Pair], left: Pattern, right: Pattern, *, nullable: bool) -
 
 
 def choice(left: Pattern, right: Pattern) -> Pattern:
-    """Either of two patterns."""
+    """Return a pattern that matches `left` or `right`."""
     if left is NOT_ALLOWED or left is right:
         return right
     if right is NOT_ALLOWED:
@@ -151,12 +150,12 @@ def _among(pattern: Pattern, alternatives: Pattern) -> bool:
 
 
 def group(left: Pattern, right: Pattern) -> Pattern:
-    """One pattern after the other."""
+    """Return a pattern that matches `left` followed by `right`."""
     return _both(GroupPattern, left, right)
 
 
 def interleave(left: Pattern, right: Pattern) -> Pattern:
-    """Two patterns mixed."""
+    """Return a pattern that matches `left` and `right` in any interleaving."""
     return _both(Interleave, left, right)
 
 
@@ -171,14 +170,13 @@ def _both(kind: type[_Pair], left: Pattern, right: Pattern) -> Pattern:
 
 
 def after(left: Pattern, right: Pattern) -> Pattern:
-    """The rest of an element, then what follows it."""
+    """Return a pattern that matches `left` inside the open element and `right` after its end tag."""
     if left is NOT_ALLOWED or right is NOT_ALLOWED:
         return NOT_ALLOWED
     return _pair(After, left, right, nullable=False)
 
 
 def one_or_more(inner: Pattern) -> Pattern:
-    """A pattern repeated."""
     if inner is NOT_ALLOWED:
         return NOT_ALLOWED
     found = _repeats.get(inner)
@@ -190,7 +188,7 @@ def one_or_more(inner: Pattern) -> Pattern:
 
 
 def apply_after(function: Callable[[Pattern], Pattern], pattern: Pattern) -> Pattern:
-    """Change what follows the element in an `After`."""
+    """Apply `function` to the right side of each `After` alternative in the pattern."""
     if isinstance(pattern, After):
         return after(pattern.left, function(pattern.right))
     if isinstance(pattern, ChoicePattern):
@@ -199,7 +197,7 @@ def apply_after(function: Callable[[Pattern], Pattern], pattern: Pattern) -> Pat
 
 
 def open_tag(pattern: Pattern, name: str) -> Pattern:
-    """Return what is allowed after the beginning of an element's start tag."""
+    """Return the pattern that remains after reading the name in a start tag."""
     if isinstance(pattern, ChoicePattern):
         return choice(open_tag(pattern.left, name), open_tag(pattern.right, name))
     if isinstance(pattern, ElementPattern):
@@ -224,7 +222,7 @@ def open_tag(pattern: Pattern, name: str) -> Pattern:
 
 
 def take_attribute(pattern: Pattern, name: str, fits: Callable[[Pattern], bool]) -> Pattern:
-    """Return what is allowed after an attribute; `fits` says whether its value has a pattern."""
+    """Return the pattern that remains after reading an attribute. `fits` tests its value against a pattern."""
     if isinstance(pattern, AttributePattern):
         return EMPTY if pattern.name in (None, name) and fits(pattern.content) else NOT_ALLOWED
     if isinstance(pattern, After):
@@ -243,7 +241,7 @@ def take_attribute(pattern: Pattern, name: str, fits: Callable[[Pattern], bool])
 
 
 def close_tag(pattern: Pattern, *, lenient: bool = False) -> Pattern:
-    """Return what is allowed after a complete start tag; lenient: as if missing attributes were there."""
+    """Return the pattern that remains after a complete start tag. `lenient` ignores missing attributes."""
     if isinstance(pattern, AttributePattern):
         return EMPTY if lenient else NOT_ALLOWED
     if isinstance(pattern, After):
@@ -260,7 +258,7 @@ def close_tag(pattern: Pattern, *, lenient: bool = False) -> Pattern:
 
 
 def end_tag(pattern: Pattern, *, lenient: bool = False) -> Pattern:
-    """Return what is allowed after an element; lenient: as if missing children were there."""
+    """Return the pattern that remains after an end tag. `lenient` ignores missing children."""
     if isinstance(pattern, ChoicePattern):
         return choice(end_tag(pattern.left, lenient=lenient), end_tag(pattern.right, lenient=lenient))
     if isinstance(pattern, After):
@@ -269,7 +267,7 @@ def end_tag(pattern: Pattern, *, lenient: bool = False) -> Pattern:
 
 
 def take_element(pattern: Pattern, taken: Pattern) -> Pattern:
-    """Return what is allowed after an element that matches `taken`."""
+    """Return the pattern that remains after an element that matches `taken`."""
     if isinstance(pattern, ElementPattern):
         return EMPTY if pattern is taken else NOT_ALLOWED
     if isinstance(pattern, ChoicePattern):

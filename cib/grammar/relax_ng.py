@@ -1,4 +1,4 @@
-"""Reading our RELAX NG files into patterns, and the datatypes that they use."""
+"""Parses the RELAX NG schema files into patterns, and implements the datatypes that they use."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ _TYPES: dict[str, tuple[Callable[[str], bool], str]] = {
 
 
 def fits(pattern: Pattern, text: str) -> bool:
-    """Say whether an attribute's value has a pattern."""
+    """Return whether an attribute value matches a pattern."""
     if isinstance(pattern, ChoicePattern):
         return fits(pattern.left, text) or fits(pattern.right, text)
     if isinstance(pattern, Value):
@@ -64,7 +64,7 @@ def _fits_expression(pattern: Data, text: str) -> bool:
 
 
 def described(pattern: Pattern) -> list[str]:
-    """Return in words what values a pattern has, one entry for each alternative."""
+    """Return a description of the values that a pattern allows, with one entry per alternative."""
     if isinstance(pattern, ChoicePattern):
         return [*described(pattern.left), *described(pattern.right)]
     if isinstance(pattern, Value):
@@ -79,9 +79,9 @@ def described(pattern: Pattern) -> list[str]:
 
 
 class Grammar:
-    """The definitions of a grammar, read from its main file and those that this one includes.
+    """The definitions of one schema version, from its main file and the files that it includes.
 
-    A file is read when something is needed that none before it defines: most documents have no use for some of them.
+    Files are read on demand, because most documents need only some of them.
     """
 
     def __init__(self, name: str) -> None:
@@ -96,7 +96,7 @@ class Grammar:
         return self._sequence(self._defines[name])
 
     def _read_file(self, name: str) -> None:
-        """Take in a file. What is defined already stays: whoever includes a file may define again what stands there."""
+        """Load a schema file. Existing definitions are kept, because an including file overrides an included one."""
         root = parse_own(schemas.read(name))
         for element in root:
             if element.tag == "include":

@@ -1,1 +1,1 @@
-"""What leads from one version of a document to another: found, applied, and in Pacemaker's formats."""
+"""Computes, applies and serialises patches between CIB versions, in Pacemaker's formats."""

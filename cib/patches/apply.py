@@ -1,6 +1,6 @@
-"""Applying a patch: all of it or nothing.
+"""Applies a patch to a CIB atomically.
 
-Source: Pacemaker's patchsets of format 2 (order of changes, positions, refusal of other versions).
+Source: Pacemaker's patchsets of format 2 (order of changes, positions, version checks).
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from ipc.digits import is_number
 
 
 def apply_patch(tree: Tree, patch: Patch, *, with_digest: bool = True) -> None:
-    """Apply `patch` to the tree of a CIB; the journal can take it back. Without `with_digest` its digest is ignored.
+    """Apply a patch, recording it in the tree's undo journal. The digest is verified only if `with_digest` is true.
 
-    Raises `OldDataError` where the document is newer than the patch's source, `PatchError` where it is older, where a
-    path is missing or where the result has another digest; the tree is then as before.
+    Raise `OldDataError` if the document is newer than the patch's source version. Raise `PatchError` if it is older, a
+    path is missing, or the resulting digest is wrong. On error, the tree is unchanged.
     """
     current = CibVersion.of({name: tree.root.get(name, "0") for name in VERSION_ATTRIBUTES})
     check_versions(current, patch.source, patch.target)
@@ -34,7 +34,7 @@ def apply_patch(tree: Tree, patch: Patch, *, with_digest: bool = True) -> None:
 
 
 def check_versions(current: CibVersion, source: CibVersion | None, target: CibVersion | None) -> None:
-    """Raise what `apply_patch` does where a patch from `source` to `target` does not fit a document at `current`."""
+    """Raise `PatchError` or `OldDataError` unless a patch from `source` to `target` applies to version `current`."""
     if source is None or target is None:
         return
     if current < source:
@@ -57,7 +57,7 @@ def _set_target(tree: Tree, patch: Patch) -> None:
 
 
 def apply_changes(tree: Tree, changes: tuple[Change, ...]) -> None:
-    """Carry out the changes; raises `PatchError` in the middle of it (take it back then)."""
+    """Apply a patch's changes to the tree. After a `PatchError`, the caller must roll back the partial result."""
     placed: list[tuple[int, Element, Element, bool]] = []
     for change in changes:
         if isinstance(change, Delete):
@@ -68,14 +68,14 @@ def apply_changes(tree: Tree, changes: tuple[Change, ...]) -> None:
             placed.append((change.position, _found(tree, change.path, "create in"), read_fragment(change.xml), False))
         else:
             placed.append((change.position, *_lift(tree, change), True))
-    # Positions count the final siblings, so that filling in ascending order puts each node where it belongs.
+    # Positions refer to the final sibling order, so insert in ascending order.
     placed.sort(key=lambda place: place[0])
     last: dict[Element, tuple[int, Element]] = {}
     for position, parent, node, moved in placed:
         if moved and node.getparent() is not None:
             tree.remove(node)
         before = last.get(parent)
-        # A position is found by counting from the first child: a row of new ones would take time by the square.
+        # Inserting by position scans from the first child, which is quadratic for a run of new siblings.
         if moved or before is None or before[0] != position - 1:
             tree.insert(parent, node, position)
         elif (following := before[1].getnext()) is None:
@@ -93,7 +93,7 @@ def _found(tree: Tree, path: str, verb: str) -> Element:
 
 
 def _lift(tree: Tree, change: Move) -> tuple[Element, Element]:
-    """Take a node that moves to the end of its siblings, so that positions before it count without it."""
+    """Move an element to the end of its siblings, so that it does not shift their positions."""
     node = _found(tree, change.path, "move")
     parent = node.getparent()
     if parent is None:
@@ -110,7 +110,7 @@ def _delete(tree: Tree, change: Delete) -> None:
             tree.remove(parent[change.position])
         return
     node = tree.find(change.path)
-    # What is gone already is no error: the result is what the patch asks for.
+    # Deleting a missing element is not an error, because the result is the same.
     if node is not None:
         if node.getparent() is None:
             raise PatchError("the patch wants to delete the whole document")

@@ -1,9 +1,9 @@
-"""The difference of two documents in the words of Pacemaker's `crm_diff`: the same changes, in the same order.
+"""Computes a patch with the same changes, in the same order, as Pacemaker's `crm_diff`.
 
-It moves more than it would have to, and lists attributes that only stand elsewhere. Where its own way would lead to a
-patch that cannot be applied (comments that move, children that paths cannot tell apart) ours is taken.
+Such a patch has more moves than necessary and lists attributes that only changed position. Our own algorithm is used
+where Pacemaker's patch could not be applied: for moved comments, and for children with ambiguous paths.
 
-Source: patches that `crm_diff` makes.
+Source: patches produced by `crm_diff`.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ from cib.tree.xml import Element, is_comment
 
 
 class PeerComparison(DocumentComparison):
-    """Compares as `crm_diff` does; with `ordered` false the order of attributes does not count."""
+    """Compares documents as `crm_diff` does. If `ordered` is false, attribute order is ignored."""
 
     def __init__(self, *, ordered: bool = True) -> None:
         super().__init__()
         self._ordered = ordered
 
     def modified(self, path: str, before: Attributes, after: Attributes) -> Modify | None:
-        """List what is new or has another value, and what stands elsewhere among the attributes."""
+        """Return a change that lists the added, changed, reordered and removed attributes, or None."""
         old, new = dict(before), dict(after)
         listed = {name for name in new if old.get(name) != new[name]}
         if self._ordered:
@@ -39,7 +39,7 @@ class PeerComparison(DocumentComparison):
         return Modify(path, after, tuple((name, value) for name, value in after if name in listed), removed)
 
     def match(self, old_nodes: list[Element], new_nodes: list[Element]) -> dict[int, int]:
-        """A comment stays the same only where it has the same place; no path could say which one moves."""
+        """Pair new children with old ones. A comment is paired only if it did not move, since it has no unique path."""
         pairs = match_by_key(old_nodes, new_nodes)
         pairs = {new: old for new, old in pairs.items() if not is_comment(new_nodes[new])}
         for place, (before, after) in enumerate(zip(old_nodes, new_nodes, strict=False)):
@@ -54,16 +54,19 @@ class PeerComparison(DocumentComparison):
                 del pairs[new]
 
     def staying(self, pairs: dict[int, int], old_count: int) -> set[int]:
-        """All that has as many neighbours before it as it had, not counting those that came, went or moved."""
+        """Return the new positions of the children that kept their place, ignoring added, removed and moved
+        siblings.
+        """
         gone = set(range(old_count)).difference(pairs.values())
         come = set(range(max(pairs, default=-1) + 1)).difference(pairs)
         return set(pairs) - displaced([(pairs[new], new) for new in sorted(pairs)], gone, come)
 
 
 def displaced(pairs: Iterable[tuple[int, int]], gone: Iterable[int], come: Iterable[int]) -> set[int]:
-    """Return the new places of what has moved, of pairs of an old place and a new one that are looked at in turn.
+    """Return the new positions of the items that moved, given (old position, new position) pairs in order.
 
-    The rest has the same order in both lists. Whatever moved counts no longer on that side where it stood later.
+    The other items have the same order in both lists. A moved item is no longer counted in the list where its position
+    is later.
     """
     old_passed, new_passed = sorted(gone), sorted(come)
     found: set[int] = set()

@@ -1,7 +1,7 @@
-"""The patch that leads from one document to another, found by comparing them.
+"""Computes the patch between two documents by comparing them.
 
-Children are matched by name and id, comments by their text; the longest run of children that keep their order stays,
-the others move.
+Children are matched by tag and id, and comments by text. The longest subsequence of children that keep their order
+stays in place, and the others are moved.
 """
 
 from __future__ import annotations
@@ -17,29 +17,29 @@ _Key = tuple[str, str | None]
 
 
 def compare(before: Element, after: Element, unchanged: Element | None = None) -> tuple[Change, ...]:
-    """Return the changes that make a copy of `before` equal to `after`; both are roots of the same name.
+    """Return the changes that turn `before` into `after`. Both must be root elements with the same tag.
 
-    `unchanged` is an element of `before` whose partner in `after` only stands for it.
+    `unchanged` is an element of `before` to skip. Its counterpart in `after` is only a placeholder.
     """
     return DocumentComparison(unchanged).changes(before, after)
 
 
 def compare_by_journal(before: Element, tree: Tree) -> tuple[Change, ...]:
-    """As `compare`, where the journal of `tree` has all that was done to a copy of `before`: only that is looked at.
+    """Return the changes from `before` to `tree`, an edited copy, comparing only the elements in the undo journal.
 
-    Unlike `record.changes_of` it finds that an element which was replaced differs in one value, or not at all.
+    Unlike `cib.patches.from_journal.changes_of`, this reduces a replaced element to its actual differences.
     """
     return _JournalComparison(Touched(tree)).changes(before, tree.root)
 
 
 class Touched:
-    """The elements of a tree that may be others than before the entries of its journal."""
+    """The set of elements that a tree's undo journal shows as possibly changed."""
 
     def __init__(self, tree: Tree) -> None:
         self._around: set[Element] = set()
-        """What was changed, and what stands around it."""
+        """Changed elements and their ancestors."""
         self._new: set[Element] = set()
-        """What came in or got another id: nothing in it is known to be where it was."""
+        """Inserted or renamed elements, whose whole subtrees must be compared."""
         for entry in tree.entries_since(0):
             element: Element | None
             if isinstance(entry, AttributesChanged):
@@ -59,27 +59,27 @@ class Touched:
         return element in self._around or self.is_new(element)
 
     def is_new(self, element: Element) -> bool:
-        """Whether it, or something around it, came in or got another id."""
+        """Return whether the element or an ancestor was inserted or given a new id."""
         return element in self._new or not self._new.isdisjoint(element.iterancestors())
 
 
 class DocumentComparison:
-    """How two documents are compared; a subclass may describe the same difference in other changes."""
+    """The algorithm for comparing two documents. Subclasses can express the same difference with other changes."""
 
     def __init__(self, unchanged: Element | None = None) -> None:
         self._unchanged = unchanged
 
     def changes(self, before: Element, after: Element) -> tuple[Change, ...]:
-        """Return the deletions, in the order of the old document, and then all else in the order of the new one."""
+        """Return the deletions in the old document's order, followed by the other changes in the new one's order."""
         deleted, others = self._element(before, after, path_step(after))
         return (*deleted, *others)
 
     def modified(self, path: str, before: Attributes, after: Attributes) -> Modify | None:
-        """Describe a change of attributes, whose order counts; None where it is not worth a change."""
+        """Return the change between two ordered attribute lists, or None if the difference can be ignored."""
         return modification(path, before, after)
 
     def match(self, old_nodes: list[Element], new_nodes: list[Element]) -> dict[int, int]:
-        """Return for positions in the new list the position of the node in the old list that becomes it."""
+        """Map the position of each new child to the position of the matching old child."""
         return _without_moved_comments(match_by_key(old_nodes, new_nodes), new_nodes)
 
     def staying(self, pairs: dict[int, int], _old_count: int) -> set[int]:
@@ -147,11 +147,11 @@ class _JournalComparison(DocumentComparison):
             return False
         if self._touched.is_new(after) or _is_replaced(before, after):
             return super()._differ(before, after)
-        return True  # whether it does is seen inside, without writing all of it
+        return True  # The recursion finds any difference without serialising the whole subtree.
 
 
 def _is_replaced(before: Element, after: Element) -> bool:
-    """Whether an element is deleted and created anew, as paths cannot tell its children apart."""
+    """Return whether an element must be deleted and recreated because its children have ambiguous paths."""
     return _paths_are_ambiguous(before) or _paths_are_ambiguous(after)
 
 
@@ -160,7 +160,7 @@ def _key(node: Element) -> _Key:
 
 
 def match_by_key(old_nodes: list[Element], new_nodes: list[Element]) -> dict[int, int]:
-    """Pair the nodes of two lists by name and id, comments by their text: the first ones of each kind first."""
+    """Map new positions to old ones, matching elements by tag and id and comments by text, in order."""
     waiting: dict[_Key, list[int]] = {}
     for index, node in enumerate(old_nodes):
         waiting.setdefault(_key(node), []).append(index)

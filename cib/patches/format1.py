@@ -1,8 +1,8 @@
-"""Patches of format 1, which Pacemaker made until feature set 3.0.8: what goes and what comes, each as a skeleton.
+"""Applies format 1 patches, which Pacemaker produced up to feature set 3.0.8.
 
-`diff-removed` and `diff-added` hold the elements on the way to a change. A marker tells a subtree that goes or comes as
-a whole; an element without one has other attributes. Places are not told: what comes stands last among its siblings.
-Where that is not what was meant the digest shows it.
+`diff-removed` and `diff-added` each contain the changed elements and their ancestors. A marker attribute identifies a
+subtree that is removed or added as a whole. An unmarked element can have changed attributes. The format has no
+positions, so added elements are appended. The digest detects a wrong order.
 """
 
 from __future__ import annotations
@@ -18,16 +18,16 @@ from cib.values.version import VERSION_ATTRIBUTES, CibVersion
 
 _MARKER = "__crm_diff_marker__"
 _FILTERED_SINCE = "3.0.5"
-"""Before this feature set the digest was that of the file."""
+"""Before this feature set, patches used the digest of the on-disk format."""
 
 
 def is_format1(diff: Element) -> bool:
-    """Say whether a `diff` is of format 1: the older ones do not say so themselves."""
+    """Return whether a `diff` element is in format 1. Old patches have no `format` attribute."""
     return diff.tag == "diff" and diff.get("format", "1") == "1"
 
 
 def versions_of(diff: Element) -> tuple[CibVersion | None, CibVersion | None]:
-    """Return the versions from which and to which the patch leads, None where it does not tell."""
+    """Return the patch's source and target versions. Each is None if the patch omits it."""
     source, target = (
         CibVersion.of(dict(part.attrib))
         if part is not None and any(part.get(name) for name in VERSION_ATTRIBUTES)
@@ -38,7 +38,7 @@ def versions_of(diff: Element) -> tuple[CibVersion | None, CibVersion | None]:
 
 
 def apply_format1(tree: Tree, diff: Element) -> None:
-    """Apply the patch; raises `PatchError`, also where the result has another digest, and leaves the tree half done."""
+    """Apply a format 1 patch and verify its digest. After a `PatchError`, the caller must roll back the tree."""
     removed, added = (_skeleton(diff, name) for name in ("diff-removed", "diff-added"))
     if removed is None and added is None:
         raise InvalidRequestError("a patch of format 1 has a <diff-removed> or a <diff-added> with an element in it")
@@ -58,7 +58,7 @@ def _skeleton(diff: Element, name: str) -> Element | None:
 
 
 def _change(tree: Tree, element: Element, removed: Element | None, added: Element | None) -> None:
-    """Change an element that stays, and what is inside."""
+    """Apply the removals and additions to an existing element and its descendants."""
     _change_attributes(tree, element, removed, added)
     coming = {_key(child): child for child in _children(added)}
     for child in _children(removed):
@@ -84,9 +84,9 @@ def _change(tree: Tree, element: Element, removed: Element | None, added: Elemen
 
 
 def _change_attributes(tree: Tree, element: Element, removed: Element | None, added: Element | None) -> None:
-    """What comes lists the attributes that there are afterwards, what goes those that go or get another value.
+    """Update an element's attributes. `added` lists the resulting ones, and `removed` the deleted or changed ones.
 
-    An attribute that goes may stand in both, with its old value; versions stand in both always.
+    A deleted attribute may appear in both with its old value. Version attributes always appear in both.
     """
     new = _attributes(added)
     gone = {name for name, value in _attributes(removed).items() if new.get(name, value) == value}
@@ -99,7 +99,7 @@ def _change_attributes(tree: Tree, element: Element, removed: Element | None, ad
 
 
 def _change_comments(tree: Tree, element: Element, removed: Element | None, added: Element | None) -> None:
-    """A comment that comes takes the place of one that goes."""
+    """Update an element's comments, putting added ones at the positions of removed ones."""
     going, coming = _comments(removed), _comments(added)
     places: list[int] = []
     for comment in [node for node in element if is_comment(node) and node.text in going and node.text not in coming]:

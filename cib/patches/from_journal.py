@@ -1,7 +1,7 @@
-"""The patch of changes that were just made, read off the journal instead of comparing two documents.
+"""Builds a patch from a tree's undo journal, without comparing documents.
 
-Its cost depends on what was changed only. The result says what the document looks like now: an element that was
-created and then filled is one `Create`, one that was created and deleted again does not appear.
+The cost depends only on the size of the change. The patch describes the net effect: an element that was created and
+then filled is one `Create`, and an element that was created and then deleted does not appear.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from cib.tree.xml import Element, is_comment, serialise
 
 
 def changes_of(tree: Tree, entries: list[JournalEntry]) -> tuple[Change, ...]:
-    """Return the changes that lead from the tree before `entries` to the present one."""
+    """Return the patch changes that correspond to the given journal entries."""
     recording = _Recording(tree)
     for entry in entries:
         recording.add(entry)
@@ -22,7 +22,7 @@ def changes_of(tree: Tree, entries: list[JournalEntry]) -> tuple[Change, ...]:
 
 
 class _Recording:
-    """Sums a journal up."""
+    """Reduces journal entries to their net changes."""
 
     def __init__(self, tree: Tree) -> None:
         self._tree = tree
@@ -31,7 +31,7 @@ class _Recording:
         self._ever_created: set[Element] = set()
         self._before: dict[Element, Attributes] = {}
         self._vanished = False
-        """Whether something that was inserted is gone again; nobody knows any more where it was."""
+        """Whether an inserted node was removed again. Its former position is then unknown."""
 
     def add(self, entry: JournalEntry) -> None:
         if isinstance(entry, AttributesChanged):
@@ -56,11 +56,11 @@ class _Recording:
             self._deleted.append(Delete(entry.path, entry.position))
 
     def _may_have_shifted(self, parent: Element) -> bool:
-        """Whether positions below `parent` may be other ones than before: a patch deletes before it creates."""
+        """Return whether insertions may have shifted the children of `parent`. A patch deletes before it creates."""
         return self._vanished or any(node.getparent() is parent for node in self._ever_created)
 
     def _was_renamed(self, node: Element) -> bool:
-        """Whether the node had another id before: its path was another one."""
+        """Return whether the node's id, and therefore its path, has changed."""
         before = self._before.get(node)
         return before is not None and dict(before).get("id") != node.get("id")
 
@@ -73,9 +73,9 @@ class _Recording:
         return False
 
     def _rewrite_section(self, path: str) -> None:
-        """Give up on describing the inside of a section in which paths mislead: it is deleted and created.
+        """Record a whole section as deleted and recreated, because paths inside it are ambiguous.
 
-        That is right whatever else happened inside. It does not come up in documents whose elements have ids.
+        This is correct regardless of other changes in the section. It is not needed when all elements have ids.
         """
         section_path = "/".join(path.split("/")[:3])
         section = self._tree.find(section_path)
@@ -103,7 +103,7 @@ class _Recording:
         return parent is not None and self._tree.contains(node) and not self._inside_created(parent)
 
     def _creations(self, nodes: list[Element]) -> Iterator[Create]:
-        """Counting the siblings of each would take time by the square: one that follows another knows its place."""
+        """Yield a `Create` for each node. Positions are derived from the previous sibling to avoid quadratic time."""
         positions: dict[Element | None, int] = {}
         for node in nodes:
             parent, before = node.getparent(), positions.get(node.getprevious())
@@ -126,7 +126,7 @@ class _Recording:
 
 
 def modification(path: str, before: Attributes, after: Attributes) -> Modify:
-    """Return the change of attributes from `before` to `after`; all are listed from the first displaced one on."""
+    """Return the attribute change from `before` to `after`. If the order changed, it lists all attributes."""
     old = dict(before)
     new = dict(after)
     kept = [name for name, _ in before if name in new]

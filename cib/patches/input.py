@@ -1,4 +1,4 @@
-"""Applying a patch that somebody hands to a tool, in either of Pacemaker's formats."""
+"""Applies a user-supplied patch in either of Pacemaker's formats."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from cib.values.version import VERSION_ATTRIBUTES, CibVersion
 
 
 def apply_input(tree: Tree, data: bytes, *, with_versions: bool) -> None:
-    """Make the changes that the patch lists, and no others: its target version counts only where one of them sets it.
+    """Apply exactly the changes that the patch lists. The version changes only if one of them sets it.
 
-    Raises `PatchError`, and `with_versions` also `OldDataError` where the document is past the patch's source; the tree
-    is then as before.
+    Raise `PatchError` if the patch does not apply. If `with_versions` is true, raise `OldDataError` if the document is
+    newer than the patch's source. On error, the tree is unchanged.
     """
     diff = parse_input(data, "patch")
     old = is_format1(diff)
