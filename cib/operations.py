@@ -108,7 +108,7 @@ def perform(
             error = told_to(subject, document, requests, error)
         if len(requests) > 1:
             which = f"request {len(results) + 1} of {len(requests)} ({requests[len(results)].op})"
-            error.details = (f"{which} is refused, and so none is carried out", *error.details)
+            error.details = (f"{which} was rejected, so none of the requests was applied", *error.details)
         raise error
     return tuple(results)
 
@@ -160,7 +160,7 @@ def _perform_one(
     _check_feature_set(document)
     after = document.version
     if after.configuration < before.configuration:
-        raise OldDataError(f"the change would set the version back from {before} to {after}")
+        raise OldDataError(f"the change would lower the CIB version from {before} to {after}")
     touched = {_section_of(document, entry) for entry in entries}
     configuration = "configuration" in touched or ("cib" in touched and _changes_kept_attributes(document, entries))
     _count_up(document, configuration=configuration)
@@ -196,7 +196,9 @@ def _edit(document: Document, request: Request, keep_status: bool) -> bool:
 def _check_feature_set(document: Document) -> None:
     wanted = document.root.get("crm_feature_set", "")
     if wanted and compare_versions(wanted, WITH_REMOTE_NODES) > 0:
-        raise FeatureSetError(f"the document needs feature set {wanted}, this software has {WITH_REMOTE_NODES}")
+        raise FeatureSetError(
+            f"the document requires feature set {wanted}, but this version supports only {WITH_REMOTE_NODES}"
+        )
 
 
 def _section_of(document: Document, entry: JournalEntry) -> str:

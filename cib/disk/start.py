@@ -51,7 +51,7 @@ class DocumentOrigin(Enum):
 
     OURS = "the version that was written last"
     EDITED = "cib.xml was edited"
-    IMPORTED = "cib.xml was there before this software"
+    IMPORTED = "an existing cib.xml was imported"
     ARCHIVE = "an archived version"
     EMPTY = "a new, empty document"
 
@@ -118,7 +118,7 @@ def decide(
     Raise `UnusableError`, with the line and column of the problem, if no version is usable.
     """
     record = decode_record(sidecar)
-    warnings = () if record is not None or sidecar is None else (f"the record beside {source} is damaged",)
+    warnings = () if record is not None or sidecar is None else (f"the file cib.history next to {source} is damaged",)
     if found is None:
         return _without_document(record, archives, empty, source)
     try:
@@ -217,7 +217,10 @@ def file_errors(document: Document, content: bytes, validator: Validator, source
     errors = [report for report in validator(document) if report.severity == "error"]
     wanted = document.root.get("crm_feature_set", "")
     if wanted and compare_versions(wanted, WITH_REMOTE_NODES) > 0:
-        text = f"attribute 'crm_feature_set' has the value '{wanted}', expected at most our {WITH_REMOTE_NODES}"
+        text = (
+            f"attribute 'crm_feature_set' has the value '{wanted}', but this version supports at most "
+            f"{WITH_REMOTE_NODES}"
+        )
         line = document.root.sourceline or 0
         errors.append(Report("feature_set", "error", text, "cib", line=line, attribute="crm_feature_set"))
     return located(errors, document.root, content, source)
@@ -238,19 +241,27 @@ def _edited(document: Document, record: StoreRecord, archives: Archives, source:
     newest, claimed = record.point, document.version
     if claimed.configuration < newest.version.configuration:
         reason = (
-            f"{source} was edited, but from version {claimed.configuration}; "
-            f"the newest one here is {newest.version.configuration}"
+            f"{source} is an edited copy of the outdated version {claimed.configuration}. The newest "
+            f"version on this node is {newest.version.configuration}"
         )
         aside = DivergentDocument(document.to_bytes(), reason, str(claimed.configuration))
         good = _newest_good(record, archives)
         if good is None:
-            raise UnusableError(f"{reason}, and no copy of that one is left")
-        return Start(good[0], good[1], DocumentOrigin.ARCHIVE, aside, (f"{reason}: it is kept aside and not used",))
+            raise UnusableError(f"{reason}, but no archived copy of it remains")
+        return Start(
+            good[0],
+            good[1],
+            DocumentOrigin.ARCHIVE,
+            aside,
+            (f"{reason}. The edited file is not used and is saved as a conflicting copy",),
+        )
     if claimed.configuration == newest.version.configuration:
         document.root.set("epoch", str(newest.version.epoch + 1))
     document.root.set("num_updates", "0")
     point = extend(newest, document.version, document.configuration_digest(), newest.members, forced=True)
-    text = f"{source} was edited while the cluster was stopped: it is taken as version {document.version.configuration}"
+    text = (
+        f"{source} was edited while the cluster was stopped, and is loaded as version {document.version.configuration}"
+    )
     return Start(document.to_bytes(), point, DocumentOrigin.EDITED, warnings=(text,))
 
 
@@ -264,9 +275,12 @@ def _instead(
     good = _newest_good(record, archives) if record is not None else None
     details = error.details or (error.text,)
     if good is None:
-        raise UnusableError(f"{source} can't be used: {error.text}", details)
-    reason = f"{source} can't be used: {error.text}"
-    text = f"{reason}; it is kept aside, version {good[1].version.configuration} is used instead"
+        raise UnusableError(f"{source} cannot be used: {error.text}", details)
+    reason = f"{source} cannot be used: {error.text}"
+    text = (
+        f"{reason}. The file is saved as a conflicting copy, and version {good[1].version.configuration} is "
+        "used instead"
+    )
     return Start(good[0], good[1], DocumentOrigin.ARCHIVE, DivergentDocument(found, reason), (text, *details[1:]))
 
 
@@ -278,7 +292,7 @@ def _without_document(
 ) -> Start:
     good = _newest_good(record, archives) if record is not None else None
     if good is not None:
-        text = f"{source} is missing, the archived version {good[1].version.configuration} is used"
+        text = f"{source} is missing, so the archived version {good[1].version.configuration} is used"
         return Start(good[0], good[1], DocumentOrigin.ARCHIVE, warnings=(text,))
     document = empty()
     point = start(document.version, document.configuration_digest())

@@ -45,7 +45,7 @@ def modify(document: Document, request: Request) -> None:
     elif request.allow_create:
         document.insert(section, detached(element))
     else:
-        raise NotFoundError(f"{described(element)} is not in {_place(request)}, so that it cannot be modified")
+        raise NotFoundError(f"cannot modify {described(element)}: it is not in {_place(request)}")
 
 
 def _modify_matches(document: Document, request: Request) -> None:
@@ -59,7 +59,7 @@ def _modify_matches(document: Document, request: Request) -> None:
             if not request.multiple:
                 return
     if not done:
-        raise NotFoundError(f"nothing that {request.xpath} matches is or has {described(element)}")
+        raise NotFoundError(f"{described(element)} was not found in the matches of {request.xpath}")
 
 
 def create(document: Document, request: Request) -> None:
@@ -69,13 +69,13 @@ def create(document: Document, request: Request) -> None:
     """
     element = input_of(request)
     if request.xpath:
-        raise InvalidRequestError("create works on a section, not on an XPath")
+        raise InvalidRequestError("create requires a section and does not accept an XPath")
     if element.tag == "cib" or request.section in ("cib", "all"):
         modify(document, request)
         return
     section = document.section(request.section)
     if section is None:
-        raise InvalidRequestError(f"there is no section '{request.section}' to create something in")
+        raise InvalidRequestError(f"cannot create the element: there is no section '{request.section}'")
     wanted = list(elements(element)) if name_of(element) == request.section else [element]
     for new in wanted:
         identity = new.get("id")
@@ -110,14 +110,14 @@ def replace(document: Document, request: Request, *, keep_status: bool = False) 
             document.insert(parent, element)
             return False
         if element.tag != "cib":
-            raise InvalidRequestError(f"{described(element)} cannot stand in the place of the whole document")
+            raise InvalidRequestError(f"{described(element)} cannot replace the whole document")
     if element.tag == "cib":
         _replace_all(document, element, keep_status=keep_status)
         return True
     start = document.root if name_of(element) == request.section else section_of(document, request)
     target = _descendant(start, element)
     if target is None:
-        raise NotFoundError(f"{described(element)} is not in {_place(request)}, so that it cannot be replaced")
+        raise NotFoundError(f"cannot replace {described(element)}: it is not in {_place(request)}")
     if not compare(target, element):
         return True
     parent = target.getparent()
@@ -131,7 +131,7 @@ def replace(document: Document, request: Request, *, keep_status: bool = False) 
 def _replace_all(document: Document, element: Element, *, keep_status: bool) -> None:
     offered, current = CibVersion.of({str(k): str(v) for k, v in element.attrib.items()}), document.version
     if offered < current:
-        raise OldDataError(f"the input has version {offered}, in force is {current}")
+        raise OldDataError(f"the input has version {offered}, which is older than the current version {current}")
     present, offered_status = document.root.find("status"), element.find("status")
     if keep_status and present is not None:
         if offered_status is not None:
@@ -149,7 +149,7 @@ def _become_but_status(document: Document, wanted: Element, present: Element) ->
         raise PatchError(_UNREACHED)
 
 
-_UNREACHED = "the new document could not be reached by a patch"
+_UNREACHED = "cannot compute a patch that produces the new document"
 
 
 def become(document: Document, wanted: Element) -> None:
@@ -201,7 +201,7 @@ def _pairs(element: Element) -> list[tuple[str, str]]:
 def _delete_matches(document: Document, request: Request) -> None:
     found = matches(document, request)
     if any(match is document.root for match in found):
-        raise InvalidRequestError("the whole document cannot be deleted (erase empties it)")
+        raise InvalidRequestError("the whole document cannot be deleted. Use the erase operation to empty it")
     for match in reversed(found if request.multiple else found[:1]):
         if document.contains(match):
             document.remove(match)

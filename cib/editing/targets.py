@@ -39,7 +39,7 @@ def section_of(document: Document, request: Request) -> Element:
     section = document.section(request.section)
     if section is None:
         known = request.section in SECTIONS
-        problem = "is not there" if known else f"is unknown, expected one of {', '.join(sorted(SECTIONS))}"
+        problem = "does not exist" if known else f"is unknown, expected one of {', '.join(sorted(SECTIONS))}"
         raise NotFoundError(f"section '{request.section}' {problem}")
     return section
 

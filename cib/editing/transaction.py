@@ -32,7 +32,7 @@ def read_transaction(data: bytes) -> tuple[Request, ...]:
     """
     root = parse_input(data, "a transaction")
     if root.tag != ROOT:
-        raise NotFoundError(f"this is no transaction: the outermost element is <{name_of(root)}>, expected <{ROOT}>")
+        raise NotFoundError(f"the input is not a transaction: the root element is <{name_of(root)}>, expected <{ROOT}>")
     return tuple(_request(command, number) for number, command in enumerate(elements(root), 1))
 
 
@@ -43,10 +43,12 @@ def _request(command: Element, number: int) -> Request:
     operation = _NAMES.get(name, name)
     if operation not in get_args(OperationName) or operation == "query":
         allowed = ", ".join(f"{_PREFIX}{known}" for known in get_args(OperationName) if known != "query")
-        text = f"command {number}: '{command.get('cib_op', '')}' can't be part of a transaction, only {allowed}"
+        text = f"command {number}: '{command.get('cib_op', '')}' cannot be part of a transaction. Use one of {allowed}"
         raise UnsupportedError(text)
     if command.get("cib_host"):
-        raise UnsupportedError(f"command {number}: a transaction is for the whole cluster, not for one node")
+        raise UnsupportedError(
+            f"command {number}: cib_host is not allowed, because a transaction applies to the whole cluster"
+        )
     options = _options(command, number)
     section = command.get("cib_section", "")
     return Request(
@@ -63,14 +65,14 @@ def _request(command: Element, number: int) -> Request:
 def _options(command: Element, number: int) -> int:
     text = command.get("cib_callopt", "0")
     if not text.isascii() or not text.isdigit() or len(text) > 10:
-        raise InvalidRequestError(f"command {number}: cib_callopt is a sum of bits, not '{text}'")
+        raise InvalidRequestError(f"command {number}: cib_callopt must be a decimal bit mask, not '{text}'")
     if int(text) & _DRY_RUN:
-        raise UnsupportedError(f"command {number}: a part of a transaction can't be a dry run")
+        raise UnsupportedError(f"command {number}: a command in a transaction cannot be a dry run")
     return int(text)
 
 
 def _input(command: Element, number: int) -> bytes:
     inputs = [element for holder in elements(command) if holder.tag == _INPUT for element in elements(holder)]
     if len(inputs) > 1:
-        raise InvalidRequestError(f"command {number}: {_INPUT} holds one element, not {len(inputs)}")
+        raise InvalidRequestError(f"command {number}: {_INPUT} must contain one element, not {len(inputs)}")
     return serialise(inputs[0]) if inputs else b""

@@ -107,21 +107,28 @@ class _Explanation:
 
     def _unknown_element(self, element: Element, pattern: Pattern) -> None:
         parent = element.getparent()
-        where = f"in <{name_of(parent)}>" if parent is not None else "as the outermost element"
+        where = f"in <{name_of(parent)}>" if parent is not None else "as the root element"
         allowed = _element_names(pattern)
         if name_of(element) in allowed:
-            text = f"is not allowed here {where}"
+            text = f"this element is not allowed at this position {where}"
         elif allowed:
-            text = f"is not allowed {where} here; allowed: {_listed(allowed)}{_meant(name_of(element), allowed)}"
+            text = (
+                f"this element is not allowed {where} at this position; allowed: "
+                f"{_listed(allowed)}{_meant(name_of(element), allowed)}"
+            )
         else:
-            text = f"is not allowed {where}, where no further element may stand"
+            text = f"no further element is allowed {where}"
         self._say(element, "schema.element", text)
 
     def _wrong_attribute(self, element: Element, opened: Pattern, name: str, value: str) -> None:
         known = [each for each in _open_attributes(opened) if each.name == name]
         if not known:
             allowed = sorted({each.name for each in _open_attributes(opened) if each.name})
-            others = f"allowed besides what is there: {_listed(allowed)}" if allowed else "no further one is allowed"
+            others = (
+                f"other allowed attributes: {_listed(allowed)}"
+                if allowed
+                else ("the element accepts no further attributes")
+            )
             text = f"attribute '{name}' is not allowed here; {others}{_meant(name, allowed)}"
             self._say(element, "schema.attribute", text, name)
             return
@@ -151,7 +158,7 @@ class _Explanation:
             text = f"an attribute is missing: {' or '.join(_quoted((name,)) for name in instead)} (or {needed} inside)"
             self._say(element, "schema.attribute.missing", text)
         else:
-            self._say(element, "schema.element.missing", f"an element is missing inside: {needed}")
+            self._say(element, "schema.element.missing", f"a child element is missing: {needed}")
 
     def _completing_attributes(self, element: Element, opened: Pattern) -> list[str]:
         """Return each attribute that would make the element valid if it alone were added."""

@@ -118,12 +118,12 @@ def _inside(version: Version, configuration: Element) -> list[Report]:
 
 def _duplicate(element: Element, identity: str, owner: Element) -> Report:
     place = f" in line {owner.sourceline}" if owner.sourceline else ""
-    text = f"the id '{identity}' is taken: {_with_article(owner)}{place} has it already"
+    text = f"the id '{identity}' is already in use by {_with_article(owner)}{place}"
     return _report("id.duplicate", text, element, "id", identity)
 
 
 def _dangling(element: Element, attribute: str, wanted: str) -> Report:
-    text = f"attribute '{attribute}' names '{wanted}', but nothing has that id"
+    text = f"attribute '{attribute}' refers to '{wanted}', which does not exist"
     return _report("reference.missing", text, element, attribute, wanted)
 
 

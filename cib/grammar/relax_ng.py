@@ -74,7 +74,7 @@ def described(pattern: Pattern) -> list[str]:
             return [f"anything but {', '.join(pattern.banned)}"]
         if pattern.most:
             return [f"a number from 1 to {pattern.most}"]
-        return [f"text like {pattern.regex}" if pattern.regex else _TYPES[pattern.kind][1]]
+        return [f"text that matches {pattern.regex}" if pattern.regex else _TYPES[pattern.kind][1]]
     return ["text"]
 
 
@@ -148,7 +148,7 @@ class Grammar:
             case "data":
                 return _data(element)
             case _:
-                raise AssertionError(f"our grammars do not use {element.tag!r}")
+                raise AssertionError(f"unsupported RELAX NG element {element.tag!r}")
 
     def _attribute(self, element: Element) -> Pattern:
         pattern = AttributePattern()

@@ -27,7 +27,7 @@ def apply_patch(tree: Tree, patch: Patch, *, with_digest: bool = True) -> None:
         apply_changes(tree, patch.changes)
         _set_target(tree, patch)
         if with_digest and patch.digest and filtered_digest(tree.root) != patch.digest:
-            raise PatchError("the patch leads to a document with another digest than the one that it names")
+            raise PatchError("the digest of the patched document does not match the digest in the patch")
     except PatchError:
         tree.undo_to(mark)
         raise
@@ -38,17 +38,17 @@ def check_versions(current: CibVersion, source: CibVersion | None, target: CibVe
     if source is None or target is None:
         return
     if current < source:
-        raise PatchError(f"the patch starts from version {source}, this document is at {current}")
+        raise PatchError(f"the patch requires version {source}, but the document is at {current}")
     if current > source:
-        raise OldDataError(f"the patch starts from version {source}, this document is already at {current}")
+        raise OldDataError(f"the patch requires version {source}, but the document is already at {current}")
     if target <= source:
-        raise OldDataError(f"the patch leads from version {source} to {target}, which is not newer")
+        raise OldDataError(f"the patch's target version {target} is not newer than its source version {source}")
 
 
 def _set_target(tree: Tree, patch: Patch) -> None:
     if patch.source is None or patch.target is None:
         if not is_number(updates := tree.root.get("num_updates", "0").strip()):
-            raise PatchError(f"the patch leads to num_updates={updates!r}, which is no number")
+            raise PatchError(f"the patch results in num_updates={updates!r}, which is not a number")
         tree.set_attribute(tree.root, "num_updates", str(int(updates) + 1))
         return
     for name, number in zip(VERSION_ATTRIBUTES, patch.target, strict=True):
@@ -65,7 +65,9 @@ def apply_changes(tree: Tree, changes: tuple[Change, ...]) -> None:
         elif isinstance(change, Modify):
             tree.set_attributes(_found(tree, change.path, "modify"), change.result)
         elif isinstance(change, Create):
-            placed.append((change.position, _found(tree, change.path, "create in"), read_fragment(change.xml), False))
+            placed.append(
+                (change.position, _found(tree, change.path, "create an element in"), read_fragment(change.xml), False)
+            )
         else:
             placed.append((change.position, *_lift(tree, change), True))
     # Positions refer to the final sibling order, so insert in ascending order.
@@ -88,7 +90,7 @@ def apply_changes(tree: Tree, changes: tuple[Change, ...]) -> None:
 def _found(tree: Tree, path: str, verb: str) -> Element:
     element = tree.find(path)
     if element is None:
-        raise PatchError(f"the patch wants to {verb} {path}, which is not there")
+        raise PatchError(f"the patch cannot {verb} {path}: the path does not exist")
     return element
 
 
@@ -97,7 +99,7 @@ def _lift(tree: Tree, change: Move) -> tuple[Element, Element]:
     node = _found(tree, change.path, "move")
     parent = node.getparent()
     if parent is None:
-        raise PatchError("the patch wants to move the whole document")
+        raise PatchError("a patch cannot move the root element")
     tree.remove(node)
     tree.insert(parent, node)
     return parent, node
@@ -113,5 +115,5 @@ def _delete(tree: Tree, change: Delete) -> None:
     # Deleting a missing element is not an error, because the result is the same.
     if node is not None:
         if node.getparent() is None:
-            raise PatchError("the patch wants to delete the whole document")
+            raise PatchError("a patch cannot delete the root element")
         tree.remove(node)

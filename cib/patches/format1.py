@@ -41,15 +41,17 @@ def apply_format1(tree: Tree, diff: Element) -> None:
     """Apply a format 1 patch and verify its digest. After a `PatchError`, the caller must roll back the tree."""
     removed, added = (_skeleton(diff, name) for name in ("diff-removed", "diff-added"))
     if removed is None and added is None:
-        raise InvalidRequestError("a patch of format 1 has a <diff-removed> or a <diff-added> with an element in it")
+        raise InvalidRequestError("a format 1 patch must contain a non-empty <diff-removed> or <diff-added>")
     for skeleton in (removed, added):
         if skeleton is not None and name_of(skeleton) != name_of(tree.root):
-            raise PatchError(f"the patch is for <{name_of(skeleton)}>, this document is <{name_of(tree.root)}>")
+            raise PatchError(
+                f"the patch is for <{name_of(skeleton)}>, but the document's root is <{name_of(tree.root)}>"
+            )
     _change(tree, tree.root, removed, added)
     digest = diff.get("digest")
     old = compare_versions(diff.get("crm_feature_set", _FILTERED_SINCE), _FILTERED_SINCE) < 0
     if digest and (on_disk_digest if old else filtered_digest)(tree.root) != digest:
-        raise PatchError("the patch leads to a document with another digest than the one that it names")
+        raise PatchError("the digest of the patched document does not match the digest in the patch")
 
 
 def _skeleton(diff: Element, name: str) -> Element | None:
@@ -68,7 +70,7 @@ def _change(tree: Tree, element: Element, removed: Element | None, added: Elemen
                 tree.remove(present)
             continue
         if present is None:
-            raise PatchError(f"the patch wants to change {tree.path(element)}/{name_of(child)}, which is not there")
+            raise PatchError(f"the patch cannot change {tree.path(element)}/{name_of(child)}: the path does not exist")
         _change(tree, present, child, coming.pop(_key(child), None))
     for child in coming.values():
         present = _find(tree, element, child)
@@ -77,7 +79,7 @@ def _change(tree: Tree, element: Element, removed: Element | None, added: Elemen
             del new.attrib[_MARKER]
             tree.insert(element, new)
         elif present is None:
-            raise PatchError(f"the patch wants to change {tree.path(element)}/{name_of(child)}, which is not there")
+            raise PatchError(f"the patch cannot change {tree.path(element)}/{name_of(child)}: the path does not exist")
         else:
             _change(tree, present, None, child)
     _change_comments(tree, element, removed, added)

@@ -32,7 +32,7 @@ def apply_input(tree: Tree, data: bytes, *, with_versions: bool) -> None:
             return
         apply_changes(tree, patch.changes)
         if patch.digest and filtered_digest(tree.root) != patch.digest:
-            raise PatchError("the patch leads to a document with another digest than the one that it names")
+            raise PatchError("the digest of the patched document does not match the digest in the patch")
     except CibError:
         tree.undo_to(mark)
         raise
