@@ -187,7 +187,7 @@ def _check_clone(clone: Element) -> Iterable[Report]:
                 f"Resource {name}:0 is of type {standard} and therefore cannot be used as a promotable clone resource; "
                 f"use an agent of class ocf, or remove 'promotable' from {clone.get('id')}"
             )
-            yield _report("clone.promotable", "error", text, clone)
+            yield replace(_report("clone.promotable", "error", text, clone), resources=(name,), value=standard)
 
 
 def _check_template(document: Document, primitive: Element) -> Iterable[Report]:
