@@ -1,4 +1,4 @@
-"""The door to patches: their values, finding one between two documents, applying one."""
+"""The public interface to CIB patches: their data types, and functions to compute and apply them."""
 
 from __future__ import annotations
 

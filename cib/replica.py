@@ -1,15 +1,16 @@
-"""The core of replication: one node's copy of the CIB.
+"""The sans-I/O core of CIB replication, which maintains one node's copy.
 
-The rules (docs/design/cib.md has the protocol, and why an acknowledged change survives):
+docs/design/cib.md describes the protocol and its safety argument. The rules are:
 
-- The DC alone puts writes into an order. Every other replica forwards its clients' writes to it, again to each new DC
-  until it is answered, and follows its patches.
-- A member takes a patch only from the DC and the term that its controller named, and only once the digest of its whole
-  document has matched that DC's.
-- A change of the configuration is answered when enough nodes have it on disk under the DC's term; status at once.
-- A client is told "refused" only where no earlier DC can have carried its write out.
-- Every replica knows which writes its document contains, so none is carried out twice.
-- A document that loses against another is kept aside, never dropped.
+- Only the DC orders writes. Other replicas forward their clients' writes to it and apply its patches. An unanswered
+  write is sent again to each new DC.
+- A member accepts patches only from the DC and term that its controller named, and only after the digest of its whole
+  document has matched the DC's.
+- A configuration change is acknowledged when enough nodes have stored it under the DC's term. A status update is
+  acknowledged immediately.
+- A write is reported as rejected only if no earlier DC can have applied it.
+- Every replica records which writes its document contains, so that none is applied twice.
+- A diverged document is saved as a conflicting copy, never discarded.
 """
 
 from __future__ import annotations
@@ -79,10 +80,13 @@ NEED_TIMER = f"{TIMER_PREFIX}need"
 RESEND_TIMER = f"{TIMER_PREFIX}resend"
 DEADLINE_TIMER = f"{TIMER_PREFIX}deadline"
 EARLY_MAX = 64
-"""Messages of a DC that we do not know yet which are kept until we do; after more the document is asked for."""
+"""The number of messages buffered from a DC that the controller has not named yet.
+
+On overflow, a snapshot is requested.
+"""
 
 LATER_MAX = 1024
-"""Messages of the DC that may wait while its document is read; after more the document is asked for again."""
+"""The number of DC messages buffered while a snapshot is parsed. On overflow, a new snapshot is requested."""
 
 _NOT_KNOWN = "whether the change is or will be in force is not known"
 
@@ -90,7 +94,7 @@ _FromDc = Announce | Update | Snapshot
 
 
 class _Reading(msgspec.Struct, frozen=True):
-    """Another node's document that is read apart, or a large patch that is applied so, and what the DC said since."""
+    """A snapshot or large patch that is being processed in the background, and the DC messages deferred meanwhile."""
 
     token: int
     bringer: Snapshot | Adopt | Update
@@ -98,8 +102,11 @@ class _Reading(msgspec.Struct, frozen=True):
 
 
 class Replica:
-    """One node's copy. Invariants: the document changes only by the DC's word or by `Adopt`; in one term its version
-    only grows; nothing is announced as kept before the disk has it."""
+    """One node's copy of the CIB, and its side of the replication protocol.
+
+    Only the DC or an `Adopt` event can change the document. Within a term, the version only increases. No version is
+    reported as stored before it is on disk.
+    """
 
     def __init__(
         self,
@@ -110,10 +117,10 @@ class Replica:
         *,
         kept: bool = True,
     ) -> None:
-        """`kept`: the document came from this node's disk, and `point` stands beside it."""
+        """Create a replica. `kept` means that the document and its history `point` are already on this node's disk."""
         self._settings = settings
         parts = ConfigurationParts(document)
-        # A large configuration is looked at here, rather than in the first event that needs it.
+        # Fill the caches now, so that a large configuration does not delay the first event.
         parts.digest()
         parts.is_valid()
         self._holding = Holding(parts, point, validator)
@@ -123,33 +130,33 @@ class Replica:
         self._sequencer: Sequencer | None = None
         self._in_step = False
         self._has_passed_on = False
-        """Whether the DC of this term may have got writes from here."""
+        """Whether this replica may have sent writes to the DC of the current term."""
         self._early: list[tuple[str, _FromDc]] = []
         self._reading: _Reading | None = None
 
     @property
     def document(self) -> Document:
-        """The document now; to be read only."""
+        """The current document. Callers must not modify it."""
         return self._holding.document
 
     @property
     def point(self) -> HistoryPoint:
-        """Where the history stands, for the choice when nodes meet."""
+        """The replica's version history, which the DC compares to choose the newest CIB when nodes join."""
         return self._holding.point
 
     @property
     def settled(self) -> tuple[Settled, ...]:
-        """The writes that the document contains, for whoever adopts it."""
+        """The writes that the document contains. A node that adopts the document needs them to detect duplicates."""
         return self._holding.ledger.content()
 
     @property
     def disk_failure(self) -> str:
-        """Why the disk refused the last write; empty: it did not."""
+        """The error of the last disk write, or an empty string if it succeeded."""
         return self._persister.failure
 
     @property
     def in_step(self) -> bool:
-        """Whether the document is the DC's."""
+        """Whether the document is synchronised with the DC's."""
         return self._in_step
 
     def write_conditions(self, assumed: RoleChanged) -> WriteConditions:
@@ -158,7 +165,7 @@ class Replica:
         return WriteConditions(self.document.to_compact_bytes(), self.point, role, self._settings, self.disk_failure)
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Take an event; the effects are to be performed in their order."""
+        """Process an event and return effects, which must be performed in order."""
         match event:
             case MessageFrom():
                 effects = self._message(event.sender, event.message, now)
@@ -189,7 +196,7 @@ class Replica:
         return self._routed(effects, now)
 
     def _routed(self, effects: list[Effect], now: Milliseconds) -> list[Effect]:
-        """Deliver what is sent to ourselves here, so that a DC's own writes go the same way as others'."""
+        """Deliver messages addressed to this node directly, so that the DC's own writes follow the normal path."""
         routed: list[Effect] = []
         for effect in effects:
             if isinstance(effect, SendTo) and effect.members == (self._settings.node,):
@@ -198,7 +205,7 @@ class Replica:
                 routed.append(effect)
         return routed
 
-    # who is DC
+    # Role changes
 
     def _role_changed(self, role: RoleChanged, now: Milliseconds) -> list[Effect]:
         same_term = (role.role, role.dc, role.view, role.round) == (
@@ -237,7 +244,7 @@ class Replica:
         return effects
 
     def _follow(self, now: Milliseconds) -> list[Effect]:
-        """Begin to follow a DC; what it said before we knew that it is one is heard now."""
+        """Start following a new DC, and process the messages that it sent before the controller named it."""
         early, self._early = self._early, []
         effects: list[Effect] = [SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
         for sender, message in early:
@@ -257,8 +264,8 @@ class Replica:
             case Announce() | Update() | Snapshot():
                 return self._from_dc(sender, message, now)
             case Decided():
-                # It comes after the patch that holds the write: whoever is answered finds it here. Where that patch
-                # was not taken, the write is sent again once this replica is in step.
+                # Decided follows the patch that contains the write, so a client can read its own write. If this replica
+                # missed that patch, it sends the write again after synchronising.
                 if not self._in_step or sender != self._role.dc:
                     return []
                 return self._hear_later(message, now) if self._is_following else self._decided(message)
@@ -302,7 +309,7 @@ class Replica:
         return self._now_in_step(message.point, now)
 
     def _now_in_step(self, point: HistoryPoint, now: Milliseconds) -> list[Effect]:
-        """We have what the DC has: tell it what is on our disk, and send what waits."""
+        """Mark the replica as synchronised, report its disk state to the DC, and forward the pending writes."""
         self._holding.point = point
         self._in_step = self._has_passed_on = True
         self._outbox.go_past(self._holding.last_write_of(self._settings.node))
@@ -324,7 +331,7 @@ class Replica:
         return self._follow_update(message, None, now)
 
     def _follow_update(self, message: Update, applied: ConfigurationParts | None, now: Milliseconds) -> list[Effect]:
-        """Apply a patch, or take what it made of a copy."""
+        """Apply the DC's patch, or install `applied`, a copy that was patched in the background."""
         try:
             self._holding.follow(message, self._role.members, applied)
         except (PatchError, OldDataError) as error:
@@ -335,7 +342,10 @@ class Replica:
         return [*effects, Changed(message.patch, self._holding.version)]
 
     def _out_of_step(self, error: PatchError | OldDataError, now: Milliseconds) -> list[Effect]:
-        """The same source version and yet the patch does not fit: the documents differ, which must never be."""
+        """Handle a patch that does not apply: save the document as a conflicting copy and request a snapshot.
+
+        This should never happen, because documents with the same version must be identical.
+        """
         self._in_step = False
         effects: list[Effect] = list(self._holding.divergence(f"the DC's patch does not fit it: {error.text}"))
         return [*effects, *self._need(), SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
@@ -350,10 +360,10 @@ class Replica:
         assert self._sequencer is None, "the winner is chosen before anybody sequences writes"
         return self._read(event, now)
 
-    # another node's document
+    # Documents from other nodes
 
     def _read(self, bringer: Snapshot | Adopt, now: Milliseconds) -> list[Effect]:
-        """Read a document here, or have it read apart; a newer one takes the place of one that is still being read."""
+        """Parse a received document, in the background if it is large. It supersedes any that is still being parsed."""
         self._reading = None
         data = bringer.document
         if len(data) >= self._settings.apart_from:
@@ -366,11 +376,11 @@ class Replica:
 
     @property
     def _is_following(self) -> bool:
-        """Whether a patch of the DC's is applied apart."""
+        """Whether a patch from the DC is being applied in the background."""
         return self._reading is not None and isinstance(self._reading.bringer, Update)
 
     def _hear_later(self, message: Announce | Update | Decided, now: Milliseconds) -> list[Effect]:
-        """What the DC says after its document is heard when that has been read."""
+        """Defer a message from the DC until the background work has finished."""
         assert self._reading is not None
         if len(self._reading.later) < LATER_MAX:
             self._reading.later.append(message)
@@ -381,8 +391,10 @@ class Replica:
         return self._need()
 
     def _end_following(self, now: Milliseconds) -> list[Effect]:
-        """Wait for nothing any more that is done apart. A patch of the DC's must not be lost, nor what came after it:
-        that is carried out here, whatever it takes."""
+        """Stop waiting for background work, and apply any pending patch and deferred messages synchronously.
+
+        This can be slow, but updates from the DC must not be lost.
+        """
         effects: list[Effect] = []
         while (reading := self._reading) is not None:
             self._reading = None
@@ -392,7 +404,7 @@ class Replica:
         return effects
 
     def _hear(self, messages: list[Announce | Update | Decided], now: Milliseconds) -> list[Effect]:
-        """Hear what the DC said meanwhile."""
+        """Process the DC's messages that were deferred during background work."""
         return [effect for message in messages for effect in self._message(self._role.dc, message, now)]
 
     def _document_read(self, result: DocumentRead, now: Milliseconds) -> list[Effect]:
@@ -401,7 +413,7 @@ class Replica:
             return []
         self._reading = None
         if isinstance(reading.bringer, Update):
-            # Where nothing came of it the reason is told by trying here.
+            # If the background attempt failed, applying the patch here reports the reason.
             effects = self._follow_update(reading.bringer, result.parts, now)
         elif result.parts is None:
             return self._unreadable(reading.bringer, result.problem, now)
@@ -450,12 +462,12 @@ class Replica:
             return []
         outcome = message.outcome
         if outcome.rc and waiting.in_doubt and not waiting.forward.at_once:
-            # That DC's document may still win, with the write in it.
+            # The earlier DC may have applied the write, and its document may still be chosen.
             text = f"an earlier DC did not answer, and this one says: {outcome.text}; {_NOT_KNOWN}"
             outcome = msgspec.structs.replace(outcome, rc=exit_codes.TIMEOUT, text=text)
         return [WriteDone(waiting.client_id, outcome)]
 
-    # disk and time
+    # Disk events and timers
 
     def _disk_changed(self, now: Milliseconds) -> list[Effect]:
         if self._sequencer is not None:

@@ -1,4 +1,4 @@
-"""What the replicas of a view tell each other; each message is delivered in its sender's order within one view."""
+"""Messages between CIB replicas. Within one view, each sender's messages are delivered in order."""
 
 from __future__ import annotations
 
@@ -11,25 +11,25 @@ from cib.values.version import CibVersion, ConfigurationVersion
 
 
 class Outcome(msgspec.Struct, frozen=True):
-    """How a write ended. `rc` 0: it is in force, and a configuration change is kept on `kept_on` of `members`."""
+    """The result of a write. `rc` 0 means success; a configuration change is then on `kept_on` of `members` disks."""
 
     version: CibVersion
     rc: int = 0
     text: str = ""
     details: tuple[str, ...] = ()
     kept_on: int = 0
-    """Nodes that have it on disk; 0 for status, which is not kept."""
+    """The number of nodes that stored the change. 0 for status updates, which are not written to disk."""
     members: int = 0
-    """Nodes of the view."""
+    """The number of nodes in the view."""
     results: tuple[bytes, ...] = ()
 
 
 class Forward(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: carry this out once. Sent again, with the same id, to each new DC until Decided answers."""
+    """Member to DC: apply this write exactly once. It is resent to each new DC until `Decided` arrives."""
 
     id: WriteId
     floor: int
-    """All writes of this replica below this number are settled; the DC may forget them."""
+    """All of the sender's writes below this number have finished, so the DC may discard their records."""
     requests: tuple[Request, ...]
     user: str = ""
     client: str = ""
@@ -40,57 +40,57 @@ class Forward(msgspec.Struct, frozen=True, tag=True):
 
 
 class Decided(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: how its write ended; comes after the patch that holds it."""
+    """DC to member: the result of a forwarded write. It is sent after the patch that contains the write."""
 
     id: WriteId
     outcome: Outcome
 
 
 class Settled(msgspec.Struct, frozen=True):
-    """A write that a patch contains, so that every later DC knows that it was carried out."""
+    """The record of an applied write. It is replicated with the patch, so that a later DC does not apply it again."""
 
     id: WriteId
     floor: int
     version: CibVersion
     configuration: bool
-    """Whether it may be acknowledged only when `version` is kept."""
+    """Whether `version` must be on enough disks before the write is acknowledged."""
     results: tuple[bytes, ...] = ()
 
 
 class Announce(msgspec.Struct, frozen=True, tag=True):
-    """DC to members, when it begins its term: this is the document that all of us have from now on.
+    """DC to members at the start of its term: the digest and history of the authoritative document.
 
-    A member that has another one asks for it with Need.
+    A member whose document differs requests a snapshot with `Need`.
     """
 
     stamp: Stamp
     digest: str
-    """Of the whole document, status included."""
+    """The digest of the whole document, including the status."""
     point: HistoryPoint
 
 
 class Update(msgspec.Struct, frozen=True, tag=True):
-    """DC to members: the next patch, and the writes that it carries out."""
+    """DC to members: the next patch, and the writes that it contains."""
 
     stamp: Stamp
     patch: Patch
-    """In a large document without the digest of the whole: `configuration_digest` is what the result is checked by."""
+    """The patch may lack a whole-document digest. The result is verified with `configuration_digest`."""
     settled: tuple[Settled, ...]
     configuration_digest: str = ""
     """Digest of the new configuration version; empty when only status changed."""
     forced: bool = False
-    """The DC had no right to write configuration when it made the version."""
+    """Whether the version was forced in a partition that was not allowed to change the configuration."""
 
 
 class Need(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: I cannot follow from what I have; send the whole document."""
+    """Member to DC: the member is out of sync and requests a `Snapshot`."""
 
     stamp: Stamp
     version: CibVersion
 
 
 class Snapshot(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: the whole document, its history, and the writes that are known to be carried out."""
+    """DC to member: the whole document, its history, and the writes that it contains."""
 
     stamp: Stamp
     document: bytes
@@ -99,16 +99,16 @@ class Snapshot(msgspec.Struct, frozen=True, tag=True):
 
 
 class Kept(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: I have this configuration version, under this stamp, on disk."""
+    """Member to DC: the member has stored this configuration version on disk under this term."""
 
     stamp: Stamp
     version: ConfigurationVersion
     confirmed: ConfigurationVersion
-    """Up to here it is confirmed under the stamp (see `HistoryPoint`)."""
+    """The newest version confirmed under the stamp (see `HistoryPoint`)."""
 
 
 class NotKept(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: my disk refuses."""
+    """Member to DC: the member failed to write this configuration version to disk."""
 
     stamp: Stamp
     version: ConfigurationVersion

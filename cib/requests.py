@@ -1,4 +1,4 @@
-"""The request to read or change a CIB, as it travels from tools and between nodes."""
+"""The request types with which tools and nodes read or change the CIB."""
 
 from __future__ import annotations
 
@@ -10,28 +10,28 @@ OperationName = Literal["query", "create", "modify", "replace", "delete", "patch
 
 
 class Request(msgspec.Struct, frozen=True, tag=True):
-    """One operation on a section, or on what an XPath expression matches.
+    """One CIB operation on a section or on the matches of an XPath expression.
 
-    Source: Pacemaker's CIB operations; the fields are the options of `cibadmin`.
+    Source: Pacemaker's CIB operations. The fields correspond to the options of `cibadmin`.
     """
 
     op: OperationName
     section: str = ""
-    """configuration, status, crm_config, nodes, resources, constraints, …; empty: the whole document."""
+    """A section name, such as status or resources. Empty for the whole document."""
     xpath: str = ""
-    """XPath 1.0 over the whole document; goes before `section`."""
+    """An XPath 1.0 expression over the whole document. It takes precedence over `section`."""
     xml: bytes = b""
     """The input: one element (for patch: a `diff` of format 2)."""
     allow_create: bool = False
-    """modify: append the input where nothing is found to modify."""
+    """For modify: create the element if it does not exist."""
     multiple: bool = False
-    """modify and delete by XPath: all matches instead of the first."""
+    """For modify and delete by XPath: affect all matches instead of the first."""
     score_update: bool = False
-    """modify: the values `name++` and `name+=N` add to the old value of attribute `name`."""
+    """For modify: treat the values `name++` and `name+=N` as increments of the attribute `name`."""
     no_children: bool = False
-    """query: elements with their attributes only."""
+    """For query: return elements without their children."""
     node_path: bool = False
-    """query by XPath: the paths of the matches instead of the matches."""
+    """For query by XPath: return the paths of the matches instead of the elements."""
 
 
 class Write(msgspec.Struct, frozen=True):

@@ -1,6 +1,6 @@
-"""Whether a document conforms to the version of the grammar that it claims.
+"""Validates a CIB against the schema version named in its `validate-with` attribute.
 
-The grammars are the RELAX NG files of the `schemas` package.
+The schemas are the RELAX NG files in the `schemas` package.
 """
 
 from __future__ import annotations
@@ -19,30 +19,31 @@ from cib.tree.xml import Element, RelaxNg, shell_of
 from cib.values.reports import Report
 
 RULES_DEEP = 8
-"""Rules inside rules that libxml2 is given. A mistake in the innermost makes it try both ways in each of them again:
-its time doubles with each, and thirty of them would keep it busy for hours. Our own matching tries each once."""
+"""The deepest rule nesting that is validated by libxml2.
+
+If the innermost rule is invalid, libxml2 backtracks and its time doubles with each level, so thirty levels would take
+hours. Our own validator visits each rule once.
+"""
 
 
 Grammars = Callable[[str], RelaxNg]
-"""Gives the compiled grammar of a version."""
+"""A function that returns the compiled schema for a version."""
 
 _WITHDRAWN = {"pacemaker-1.1": "pacemaker-1.2", "pacemaker-0.7": "pacemaker-1.0", "pacemaker-next": "pacemaker-3.10"}
-"""Names of drafts, with the version that came of each."""
+"""Maps withdrawn draft schemas to their released successors."""
 
 
 def validate(document: Document, grammars: Grammars | None = None) -> tuple[Report, ...]:
-    """Return what does not conform to the grammar that the document claims; empty when it is valid.
+    """Validate a document against its declared schema. Return the reports, which are empty if it is valid.
 
-    Ids that are used twice and references that lead nowhere are mistakes as well; they are looked for when the form
-    is right.
-
-    `none` accepts everything, with a warning. A claim that is missing or unknown is an error: nothing is guessed.
+    If the structure is valid, duplicate ids and dangling references are checked too. The schema `none` accepts
+    everything with a warning. A missing or unknown schema name is an error.
     """
     return validate_root(document.root, grammars)
 
 
 def validate_root(root: Element, grammars: Grammars | None = None) -> tuple[Report, ...]:
-    """As `validate`, of a document of which there is the `cib` element only."""
+    """Validate a `cib` element in the same way as `validate`."""
     claim = root.get("validate-with")
     line = root.sourceline or 0
     if claim == NONE:
@@ -64,28 +65,28 @@ def validate_root(root: Element, grammars: Grammars | None = None) -> tuple[Repo
 
 
 def separate_validator() -> Callable[[Document], tuple[Report, ...]]:
-    """Return a `validate` with compiled grammars of its own, for another thread: libxml2 shares none between two."""
+    """Return a validator with its own compiled schemas, because libxml2 cannot share them between threads."""
     grammars = cache(_compile)
     return lambda document: validate(document, grammars)
 
 
 def conforms(root: Element, version: str) -> bool:
-    """Say whether a document without status conforms to the grammar of a version."""
+    """Return whether a document without status conforms to the given schema version."""
     if _nests_deeply(root):
         return not explain(cib_grammar(version), root)
     return _validator(version).accepts(root)
 
 
 def has_former_options(root: Element) -> bool:
-    """Say whether a valid document has options that got other names or places in pacemaker-3.0.
+    """Return whether a valid document has options that were renamed or moved in pacemaker-3.0.
 
-    That a document of an older version has none is seen by its conforming to 3.0.
+    An older document that also conforms to schema 3.0 has none.
     """
     return is_former(root.get("validate-with", "")) and not conforms(_without_status(root), "pacemaker-3.0")
 
 
 def conformance(root: Element, version: str, grammars: Grammars | None = None) -> tuple[Report, ...]:
-    """Return what does not conform to the grammar of a version, such as `pacemaker-3.9`, whatever is claimed."""
+    """Return the document's errors against a given schema, such as `pacemaker-3.9`, ignoring `validate-with`."""
     if _nests_deeply(root):
         return explain(cib_grammar(version), root)
     validator = (grammars or _validator)(version)
@@ -99,7 +100,7 @@ def conformance(root: Element, version: str, grammars: Grammars | None = None) -
 
 
 def _nests_deeply(root: Element) -> bool:
-    """Whether rules, the only elements that may stand in their like without end, do so more than `RULES_DEEP` deep."""
+    """Return whether rules, the only recursive elements, are nested more than `RULES_DEEP` levels deep."""
     configuration = root.find("configuration")
     if configuration is None:
         return False
@@ -113,10 +114,10 @@ def _nests_deeply(root: Element) -> bool:
 
 
 def _without_status(root: Element) -> Element:
-    """Return the document without a status that stands in its place; the tree stays as it is.
+    """Return the document without its status section, leaving the original unchanged.
 
-    Anything goes inside it, and going through it would cost more than the whole configuration. So would taking it out
-    of the tree and putting it back, for which lxml goes through all of it as well; therefore the rest is copied.
+    The status is unconstrained, and traversing it costs more than validating the configuration. lxml would also
+    traverse it to detach it, so the other sections are copied instead.
     """
     status = root[-1] if len(root) else None
     if status is None or status.tag != "status" or status.attrib:

@@ -1,4 +1,4 @@
-"""Changing what tools and daemons set most: cluster properties, permanent node attributes, node entries."""
+"""Builds CIB requests that set cluster properties and permanent node attributes, and that add or remove nodes."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ def set_property(name: str, value: str) -> Request:
 
 
 def set_node_attribute(node_id: str, name: str, value: str, set_id: str = "", pair_id: str = "") -> Request:
-    """Set a permanent attribute of a node that has an entry; `value++` and `value+=N` add to a present value.
+    """Return a request that sets a permanent attribute of a configured node. `value++` and `value+=N` increment it.
 
-    `pair_id`: that of the value in a set where it stands already.
+    Pass `set_id` and `pair_id` to update an existing nvpair.
     """
     used = set_id or f"nodes-{node_id}"
     pair = tag("nvpair", [("id", pair_id or attribute_id(used, name)), ("name", name), ("value", value)])
@@ -27,18 +27,18 @@ def set_node_attribute(node_id: str, name: str, value: str, set_id: str = "", pa
 
 
 def delete_node_attribute(node_id: str, name: str) -> Request:
-    """Delete a permanent attribute of a node, in whichever set it stands."""
+    """Return a request that deletes a permanent node attribute from all of the node's attribute sets."""
     path = f"/cib/configuration/nodes/node[@id='{node_id}']/instance_attributes/nvpair[@name='{name}']"
     return Request("delete", xpath=path, multiple=True)
 
 
 def add_node(node_id: str, uname: str) -> Request:
-    """Enter a node; it has a vote as soon as the change is in force."""
+    """Return a request that adds a cluster node. The node gets a vote once the change is committed."""
     return _modify("nodes", f"{tag('node', [('id', node_id), ('uname', uname)])}/>")
 
 
 def add_remote_node(name: str) -> Request:
-    """Enter a node without a vote, so that it can have attributes."""
+    """Return a request that adds an entry for a remote node, which can hold attributes but has no vote."""
     return _modify("nodes", f"{tag('node', [('id', name), ('uname', name), ('type', 'remote')])}/>")
 
 

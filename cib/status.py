@@ -1,7 +1,7 @@
-"""Writing the status section: requests made of typed values, in Pacemaker's format.
+"""Builds CIB requests that update the status section, in Pacemaker's format.
 
-They name what they change by ids from the root down, so that none is searched for. `classify` (in
-`cib.typed.changes`) reads patches of the status back into typed values.
+The requests address elements by their full path of ids, so that no search is needed. `classify` (from
+`cib.typed.changes`) converts status patches back to typed values.
 
 Source: Pacemaker's status section (node_state, lrm history, transient attributes).
 """
@@ -62,34 +62,34 @@ _HEALTHY_PROBE_RESULTS = (0, 7, 8)
 
 
 class NodeStateUpdate(msgspec.Struct, frozen=True):
-    """What to write into a node's `node_state`; None leaves a value as it is."""
+    """New values for a node's `node_state` element. None leaves a value unchanged."""
 
     id: str
     """The node's id in the CIB (a number in clusters that we create)."""
     uname: str
     in_ccm: int | None = None
-    """Wall clock seconds when it became a member; 0: it is none."""
+    """The Unix time when the node became a member, or 0 if it is not a member."""
     crmd: int | None = None
-    """Wall clock seconds when its controller came online; 0: it is offline."""
+    """The Unix time when the node's controller came online, or 0 if it is offline."""
     join: str | None = None
     """member, down, pending or banned."""
     expected: str | None = None
-    """member or down: what the cluster waits for before it calls an absence a failure."""
+    """The expected state, member or down. A node's absence is a failure only if it is expected to be a member."""
 
 
 class HistoryResource(msgspec.Struct, frozen=True):
-    """The resource that an operation belongs to, as history names it."""
+    """The id and agent of a resource, as recorded in the operation history."""
 
     id: str
     standard: str
     provider: str
-    """Empty where the standard has none."""
+    """Empty for resource classes that have no providers."""
     type: str
     container: str = ""
 
 
 class OperationRecord(msgspec.Struct, frozen=True):
-    """One result (or start, while pending) of an operation."""
+    """One entry in the operation history: the result of an operation, or a pending operation."""
 
     operation: str
     interval_ms: int
@@ -102,34 +102,34 @@ class OperationRecord(msgspec.Struct, frozen=True):
     node: str
     exit_reason: str = ""
     last_rc_change: int = 0
-    """Wall clock seconds; 0: not written (nor the two durations)."""
+    """A Unix time. If 0, this attribute and the two durations are omitted."""
     exec_ms: int = 0
     queue_ms: int = 0
     digest: str = ""
     """`op-digest`."""
     restart_digest: str = ""
-    """`op-restart-digest`: of the parameters in `force_restart`; empty where the agent can't reload."""
+    """`op-restart-digest`, the digest of the `force_restart` parameters. Empty if the agent cannot reload."""
     force_restart: tuple[str, ...] = ()
     """`op-force-restart`: the parameters that are not reloadable."""
     secure_digest: str = ""
-    """`op-secure-digest`: of all parameters but those in `secure_params`; empty where nothing is secret."""
+    """`op-secure-digest`, the digest of all parameters except `secure_params`. Empty if none is secret."""
     secure_params: tuple[str, ...] = ()
-    """`op-secure-params`: the secret ones."""
+    """`op-secure-params`: the names of the secret parameters."""
     migrate_source: str = ""
     migrate_target: str = ""
     user_data: tuple[tuple[str, str], ...] = ()
-    """Further attributes, as they are."""
+    """Additional XML attributes, written unchanged."""
     error_lines: tuple[str, ...] = ()
 
     @property
     def expected_rc(self) -> int:
-        """The result that the transition waits for; 0 where the key does not tell."""
+        """The exit code that the transition expects, or 0 if the transition key has none."""
         parts = self.transition_key.split(":")
         return int(parts[2]) if len(parts) > 2 and is_signed_number(parts[2]) else 0
 
 
 def failed(record: OperationRecord) -> bool:
-    """Say whether the result is a failure: another one than expected, or no proper end of the execution."""
+    """Return whether an operation failed: it had an unexpected exit code or did not complete normally."""
     if record.status in (_STATUS_PENDING, _STATUS_CANCELLED):
         return False
     return record.status != _STATUS_DONE or record.rc != record.expected_rc
@@ -148,10 +148,10 @@ def is_recorded_failure(entry_id: str, operation: str, interval_ms: int, rc: int
 
 
 def recorded_task(action: str, status: int) -> str:
-    """Return the operation under which the history keeps the result of an action.
+    """Return the operation name under which an action's result is recorded in the history.
 
-    A reload stands in the place of the start whose parameters it replaced, so that the next comparison of parameters
-    finds it; one that did not end properly says no more of the resource than a monitor would.
+    A completed reload is recorded as a start, so that later parameter comparisons use its digest. An incomplete reload
+    is recorded as a monitor.
     """
     if action not in ("reload", "reload-agent"):
         return action
@@ -175,7 +175,7 @@ def update_node_state(update: NodeStateUpdate, *, origin: str = _ORIGIN) -> Requ
 
 
 def update_remote_state(name: str, **values: str) -> Request:
-    """Write the `node_state` of a node that is no member, creating it where it is missing."""
+    """Return a request that updates or creates the `node_state` of a remote node."""
     names = [("id", name), ("uname", name), ("remote_node", "true")]
     return _into_status(f"{tag('node_state', [*names, *values.items()])}/>")
 
@@ -206,7 +206,7 @@ def record_operation(
 def replace_history(
     node_id: str, resources: Iterable[tuple[HistoryResource, tuple[OperationRecord, ...]]], *, origin: str = _ORIGIN
 ) -> tuple[Request, ...]:
-    """Replace everything that is recorded of a node's operations by what its executor knows."""
+    """Return requests that replace a node's whole operation history with the one from its executor."""
     inside = "".join(_history_resource(resource, records, origin) for resource, records in resources)
     return (
         delete_history(node_id),
@@ -218,9 +218,9 @@ def replace_history(
 
 
 def record_shutdown_lock(node_id: str, resource: HistoryResource, since: int | None) -> Request:
-    """Write since when a resource is kept for a node, or (None) that it is kept no more.
+    """Return a request that records when a resource's shutdown lock began, or clears the lock if `since` is None.
 
-    That is an empty value, which every version reads as no lock: a request can't take an attribute away.
+    A modify request cannot remove an attribute, so clearing writes an empty value. Every version reads that as no lock.
     """
     return _set_on_history(node_id, resource, "shutdown-lock", "" if since is None else str(since))
 
@@ -249,7 +249,7 @@ def _names_of(resource: HistoryResource) -> list[tuple[str, str]]:
 
 
 def _history_resource(resource: HistoryResource, records: Iterable[OperationRecord], origin: str) -> str:
-    # Two records may share an entry (a later failure): the last one stands.
+    # Two records can map to the same entry, as with repeated failures. The last one wins.
     entries = {entry: record for record in records for entry in history_ids(resource.id, record)}
     inside = "".join(_entry(entry, resource.id, record, origin) for entry, record in entries.items())
     return f"{tag('lrm_resource', _names_of(resource))}>{inside}</lrm_resource>"
@@ -284,7 +284,7 @@ def _entry(entry: str, resource: str, record: OperationRecord, origin: str) -> s
     ]
     values += [(name, value) for name, value in optional if value]
     if record.restart_digest:
-        # an empty list is written too: without one, all parameters would count as not reloadable
+        # Write an empty list too. Without the attribute, every parameter change would force a restart.
         values += [("op-force-restart", _words(record.force_restart)), ("op-restart-digest", record.restart_digest)]
     if record.secure_digest:
         values += [("op-secure-params", _words(record.secure_params)), ("op-secure-digest", record.secure_digest)]
@@ -299,29 +299,29 @@ def _entry(entry: str, resource: str, record: OperationRecord, origin: str) -> s
 
 
 def _words(names: tuple[str, ...]) -> str:
-    """Names between blanks, two at the ends, as documents of these feature sets have them."""
+    """Join names with spaces and add two spaces at each end, as Pacemaker does in these feature sets."""
     return f"  {' '.join(names)}  " if names else ""
 
 
 def delete_history(node_id: str, resource: str = "") -> Request:
-    """Forget the history of one resource on a node, or (empty) of all."""
+    """Return a request that deletes a resource's history on a node, or all histories if `resource` is empty."""
     path = f"{_node_path(node_id)}/lrm[@id='{node_id}']"
     return Request("delete", xpath=f"{path}/lrm_resources/lrm_resource[@id='{resource}']" if resource else path)
 
 
 def delete_history_entry(node_id: str, resource: str, entry: str) -> Request:
-    """Forget one history entry, such as `vip_last_failure_0`."""
+    """Return a request that deletes one history entry, such as `vip_last_failure_0`."""
     path = f"{_node_path(node_id)}/lrm[@id='{node_id}']/lrm_resources/lrm_resource[@id='{resource}']"
     return Request("delete", xpath=f"{path}/lrm_rsc_op[@id='{entry}']")
 
 
 def delete_node_state(node_id: str) -> Request:
-    """Forget everything about a node's state."""
+    """Return a request that deletes a node's whole `node_state`."""
     return Request("delete", xpath=_node_path(node_id))
 
 
 def move_node_state(document: Document, old: str, new: str) -> tuple[Request, ...]:
-    """Let all that is known of a node under one id stand under another."""
+    """Return requests that move a node's status from the node id `old` to `new`."""
     state = document.find(f"{_node_path(old)}")
     assert state is not None, "there is a state of this id"
     moved = deepcopy(state)
@@ -350,20 +350,20 @@ def set_transient_attribute(node_id: str, name: str, value: str, *, private: boo
 
 
 def delete_transient_attribute(node_id: str, name: str) -> Request:
-    """Delete a transient attribute that `set_transient_attribute` made; deleting what is not there is success."""
+    """Return a request that deletes an attribute created by `set_transient_attribute`, if it exists."""
     set_id = f"status-{node_id}"
     path = f"{_node_path(node_id)}/transient_attributes[@id='{node_id}']/instance_attributes[@id='{set_id}']"
     return Request("delete", xpath=f"{path}/nvpair[@id='{attribute_id(set_id, name)}']")
 
 
 def delete_foreign_attribute(node_id: str, name: str) -> Request:
-    """Delete a transient attribute under whatever ids it stands, however often."""
+    """Return a request that deletes every transient attribute with this name on a node, regardless of its id."""
     path = f"{_node_path(node_id)}/transient_attributes/instance_attributes/nvpair[@name={literal(name)}]"
     return Request("delete", xpath=path, multiple=True)
 
 
 def delete_transient_attributes(node_id: str) -> Request:
-    """Delete all transient attributes of a node (it was restarted), whoever wrote them."""
+    """Return a request that deletes all transient attributes of a node, as after a restart."""
     return Request("delete", xpath=f"{_node_path(node_id)}/transient_attributes", multiple=True)
 
 
@@ -383,7 +383,7 @@ def _into_status(inside: str, *, score_update: bool = False) -> Request:
 
 
 def tag(name: str, values: Iterable[tuple[str, str]]) -> str:
-    """Return the opening of a tag with its attributes, still without the end: `<nvpair id="x"`."""
+    """Return a start tag with its attributes but without the closing bracket, such as `<nvpair id="x"`."""
     return f"<{name}" + "".join(f' {key}="{_escaped(value)}"' for key, value in values)
 
 
@@ -392,5 +392,5 @@ _ENTITIES = {"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "\t": "&#9;"
 
 
 def _escaped(value: str) -> str:
-    # Other control characters and these code points cannot stand in XML at all; agents' output may hold them.
+    # Agent output can contain control characters and code points that XML forbids.
     return _MARKUP.sub(lambda match: _ENTITIES.get(match.group(), "?"), value)

@@ -1,13 +1,13 @@
-"""The CIB on disk: the only place that writes its files while a node runs.
+"""Stores the CIB on disk. No other module writes these files while a node runs.
 
-Files in the directory: `cib.xml` (without status; the same as Pacemaker's, may be edited while the cluster is
-stopped), `cib.history` (the record beside it), `cib-N.raw` (archives, the newest with the content of cib.xml),
-`kept-N.xml` with `kept-N.json` (documents that were set aside, and why).
+- `cib.xml`: the configuration in Pacemaker's format. It may be edited while the cluster is stopped.
+- `cib.history`: the record of its version history.
+- `cib-N.raw`: archived versions. The newest has the same content as cib.xml.
+- `kept-N.xml`, `kept-N.json`: conflicting copies, and the reason for each.
+- `cib.journal`: acknowledged changes that the other files do not have yet (see `cib.disk.journal`).
 
-`cib.journal` has changes that are answered for before these files have them (`cib.journal`, the module).
-
-Order of a write, each step on disk before the next: archive copy, record (which names the new and the replaced
-version), then cib.xml. Whatever is found after a crash is therefore known to the record.
+A write stores the archive, then the record (with the new and the previous version), then cib.xml. Each step is durable
+before the next. After a crash, the record therefore lists whichever cib.xml is found.
 """
 
 from __future__ import annotations
@@ -51,17 +51,17 @@ from ipc.note import Level, Note
 DOCUMENT = "cib.xml"
 RECORD = "cib.history"
 ARCHIVES_MAX = 100
-"""Archived versions that are kept (as many as Pacemaker keeps)."""
+"""The number of archived versions to keep, as in Pacemaker."""
 KEPT_MAX = 50
-"""Documents that are kept aside; the oldest goes when there are more."""
+"""The number of conflicting copies to keep. The oldest are deleted first."""
 
 _NO_FILE = (0, 0, 0)
-"""What `Files.identity` never gives: any cib.xml that is found later is somebody else's."""
+"""An identity that no file has, so that any cib.xml found later counts as an external edit."""
 _KEPT = re.compile(r"kept-(\d+)\.json$")
 
 
 class KeptCib(msgspec.Struct, frozen=True):
-    """A document that was set aside."""
+    """Metadata of a CIB that was saved as a conflicting copy."""
 
     name: str
     """File name in the store's directory."""
@@ -69,14 +69,14 @@ class KeptCib(msgspec.Struct, frozen=True):
     digest: str
     reason: str
     kept_at: int
-    """Wall clock seconds."""
+    """The Unix time when the copy was saved."""
 
 
 class Store:
-    """One node's CIB directory. Calls block; use it from one thread at a time.
+    """One node's CIB directory. Methods block and must be called from one thread at a time.
 
-    After `open`: `document` and `point` are what to start with, `origin` says where they come from, `notes` what a
-    person should know.
+    After `open`, `document` and `point` hold the initial CIB and its history, `origin` gives their source, and `notes`
+    holds messages to log.
     """
 
     def __init__(self, directory: Path, files: Files, decision: Start) -> None:
@@ -85,7 +85,7 @@ class Store:
         self._current: HistoryPoint | None = None
         self._attempted = ""
         self._identity: tuple[int, int, int] | None = _NO_FILE
-        """Of cib.xml as we know it; None: whatever is there is ours."""
+        """The last known identity of cib.xml. None disables the check for external edits."""
         self.document = document_at_start(decision.document, self._source)
         self.point = decision.point
         self.origin = decision.origin
@@ -93,18 +93,18 @@ class Store:
         self._contained = 0
         """The last entry of the journal that cib.xml contains."""
         self._ahead: Persist | None = None
-        """What the journal has and cib.xml has not."""
+        """The newest version that is in the journal but not yet in cib.xml."""
         self._is_refusing = False
-        """Whether it was told that the journal's content can't be brought to the files."""
+        """Whether the failure to update cib.xml from the journal was already logged."""
         self.is_kept = False
-        """Whether document and record are on disk as they are used (`kept` of `Replica`)."""
+        """Whether the initial document and history are on disk. This is the `kept` argument of `Replica`."""
         self.moved = moved_values(decision.document)
-        """Which values of the document are in files of the nodes."""
+        """The nvpairs whose values are stored in secret files."""
         self.notes: list[Note] = []
 
     @classmethod
     def open(cls, directory: Path, validator: Validator, files: Files | None = None) -> Store:
-        """Read what is there; raises `UnusableError` (with file, line and column) or `OSError`."""
+        """Load the CIB from a directory and recover from any crash. Raise `UnusableError` or `OSError` on failure."""
         used = files if files is not None else Files(directory)
         missing = _prepared(used)
         if missing:
@@ -117,12 +117,12 @@ class Store:
         journal = Journal(used, record.journal if record is not None else 0)
         try:
             entry = journal.newest()
-        except msgspec.DecodeError as error:  # it is whole, so that it may have been acknowledged
+        except msgspec.DecodeError as error:  # The entry is complete, so it may have been acknowledged.
             text = f"{directory / JOURNAL} has an entry that this version can't read ({error})"
             raise UnusableError(f"{text}: start the version that wrote it, or remove it and lose its changes") from None
         behind = unfinished(record, found, entry.number) if entry is not None else None
         if entry is not None and behind is not None:
-            # The files as they would be, had the controller had the time.
+            # Continue as if the controller had finished writing the files.
             sidecar = encode_record(entry.point, behind.base)
             archives.newest = entry.content()
             found = archives.newest if behind.base is not None else found
@@ -139,16 +139,19 @@ class Store:
 
     @property
     def is_new(self) -> bool:
-        """Whether this node never had a CIB: the classic configuration may be imported."""
+        """Whether this node has never had a CIB, in which case haresources may be imported."""
         return self.origin is DocumentOrigin.EMPTY
 
     def take_notes(self) -> list[Note]:
-        """Return what is new for people since the last call."""
+        """Return and clear the log messages collected since the last call."""
         notes, self.notes = self.notes, []
         return notes
 
     def _finish(self, entry: JournalEntry, behind: UnstoredVersion) -> bool:
-        """Give the files what only the journal has. A cib.xml that is not ours stays: what becomes of it is decided."""
+        """Write a journal entry to the store's files, and return whether that succeeded.
+
+        An edited cib.xml is left in place for `_settle` to handle.
+        """
         self._current, self._contained = behind.base, behind.number
         try:
             self._files.sync()
@@ -164,16 +167,16 @@ class Store:
         return True
 
     def _settle(self, decision: Start) -> None:
-        """Remember what stands on disk; bring what is used there, where it is something else.
+        """Write the document chosen at startup to disk if it differs, and remember the state of the files.
 
-        Here the document goes before the record: after a crash in between, an edited document is still one that the
-        record does not know, or the good one that it does.
+        Here cib.xml is written before the record. After a crash in between, the next start finds either an edit, which
+        it accepts again, or the last good version.
         """
         try:
-            identity = self._files.identity(DOCUMENT)  # it may be edited while the disk is waited for
+            identity = self._files.identity(DOCUMENT)  # The file could be edited during the syncs below.
             if decision.origin is not DocumentOrigin.EMPTY:
-                # A controller that was killed may have left names that can be seen and are not on the disk yet: nothing
-                # may be answered for or built on them before they are.
+                # A killed controller may have renamed files without syncing the directory. Make the names durable
+                # before anything is acknowledged or based on them.
                 self._files.sync()
             if decision.aside is not None:
                 self._set_aside(decision.aside)
@@ -204,15 +207,16 @@ class Store:
         self.notes.append(Note(level, event, text, {"file": self._source, **fields}))
 
     def perform(self, effect: StoreEffect, *, journal: bool = False) -> StoreEvent | None:
-        """Carry out an effect of the replica's; errors of the disk come back as `PersistFailed`.
+        """Perform a replica's storage effect. A disk error is returned as `PersistFailed`.
 
-        `journal`: a small document may go to the journal alone, with one sync; `catch_up` is to be called soon.
+        With `journal`, a small document is written only to the journal, with one sync. The caller must then call
+        `catch_up` soon.
         """
         try:
             try:
                 return self._carry_out(effect, journal)
             except FileNotFoundError:
-                # Somebody removed the directory, or it could not be made before.
+                # The directory was removed, or could not be created earlier.
                 self._files.prepare()
                 return self._carry_out(effect, journal)
         except OSError as error:
@@ -231,7 +235,7 @@ class Store:
         return None
 
     def divergences(self) -> tuple[KeptCib, ...]:
-        """Return what was set aside, newest first. Raises `CibError` where the disk refuses."""
+        """Return the saved conflicting copies, newest first. Raise `CibError` on a disk error."""
         found: list[KeptCib] = []
         for data in self._descriptions():
             try:
@@ -247,24 +251,24 @@ class Store:
             raise CibError(f"what was kept aside cannot be read: {reason_of(error)}") from error
 
     def read_kept(self, name: str) -> bytes | None:
-        """Return a document that was set aside, by the name that `divergences` gives."""
+        """Return the content of a conflicting copy, given its name from `divergences`."""
         return self._files.read(name) if re.fullmatch(r"kept-\d+\.xml", name) else None
 
     # writing
 
     @property
     def is_ahead(self) -> bool:
-        """Whether the journal has a version that cib.xml has not."""
+        """Whether the journal has a newer version than cib.xml."""
         return self._ahead is not None
 
     def catch_up(self) -> bool:
-        """Give cib.xml, its record and the archive what the journal has; False where the disk refuses."""
+        """Write the journal's newest version to cib.xml, cib.history and the archive. Return False on a disk error."""
         if self._ahead is None:
             return True
         try:
             self._write_through(self._ahead)
         except OSError as error:
-            # Nothing is lost. The next change is for the files, which refuse it if the disk still does.
+            # Nothing is lost. The next change bypasses the journal, and fails if the disk error persists.
             self._journal.close()
             if not self._is_refusing:
                 self._is_refusing = True
@@ -275,7 +279,7 @@ class Store:
 
     def _persist(self, effect: Persist, journal: bool) -> Persisted:
         if journal and self._journal.takes(effect.document):
-            # A disk that has no room for a longer journal may have it for the files.
+            # The disk may have space for the regular files even if the journal cannot grow.
             with suppress(OSError):
                 self._journal.append(effect.point, effect.document)
                 self._ahead = effect
@@ -284,10 +288,10 @@ class Store:
         return Persisted(effect.token)
 
     def _write_through(self, effect: Persist) -> None:
-        """Bring a version to the store's own files."""
+        """Write a version to cib.xml, cib.history and the archive."""
         self._keep_foreign_edit()
         if self._is_same_document(effect.point):
-            # Only the stamp is new: the record alone says so.
+            # Only the stamp changed, so only the record needs to be written.
             self._replace(RECORD, self._record(effect.point, self._current))
             self._files.sync()
             self._written(effect.point)
@@ -304,8 +308,8 @@ class Store:
         self._files.sync()
         self._attempted = point.digest
         self._files.write(f"{DOCUMENT}.new", document)
-        identity = self._files.identity(f"{DOCUMENT}.new")  # under its real name it may be edited at once
-        self._keep_foreign_edit()  # somebody may have saved his while all that was written
+        identity = self._files.identity(f"{DOCUMENT}.new")  # After the rename, it could be edited at any time.
+        self._keep_foreign_edit()  # A user may have saved an edit during the writes above.
         self._files.rename(f"{DOCUMENT}.new", DOCUMENT)
         self._files.sync()
         self._identity = identity
@@ -315,12 +319,12 @@ class Store:
             self._forget_entries()
 
     def _forget_entries(self) -> None:
-        """Values that are in files now stand in old entries of the journal, which nobody needs."""
+        """Delete the journal, because its obsolete entries may contain values that are now secrets."""
         with suppress(OSError):
             self._journal.drop()
 
     def _written(self, point: HistoryPoint) -> None:
-        """The files have this version, and so all that the journal has."""
+        """Record that the files contain this version, and therefore every journal entry."""
         self._current, self._ahead, self._is_refusing = point, None, False
         self._contained = self._journal.number
         self._journal.clear()
@@ -338,19 +342,19 @@ class Store:
         self._files.write(f"{name}.new", content)
         self._files.rename(f"{name}.new", name)
 
-    # what others wrote
+    # External edits
 
     def _keep_foreign_edit(self) -> None:
-        """Keep a document aside that somebody wrote over ours while the cluster runs."""
+        """Save cib.xml as a conflicting copy if it was edited while the cluster is running."""
         if self._identity is None or self._files.identity(DOCUMENT) == self._identity:
             return
         found = self._files.read(DOCUMENT)
         if found is None or self._is_own(found):
             self._identity = None
             return
-        # If the disk refuses even that, it is tried again before anything is written over it.
+        # If saving fails, it is retried before cib.xml is overwritten.
         name = self._set_aside(DivergentDocument(found, "cib.xml was changed while the cluster was running"))
-        # Whatever is there now, it is not the file that we wrote: write it anew.
+        # The file is no longer the one that the store wrote, so it must be rewritten.
         self._identity = None
         kept = self._files.directory / name
         text = (
@@ -360,7 +364,7 @@ class Store:
         self._say("warning", "cib.edited.running", text, kept=name)
 
     def _is_own(self, content: bytes) -> bool:
-        """Whether it is what this store wrote last, or was writing when the disk refused."""
+        """Return whether `content` is the version that this store last wrote or attempted to write."""
         digest = _digest(content)
         last = self._current.digest if self._current is not None else ""
         return digest != "" and digest in (last, self._attempted)
@@ -380,8 +384,7 @@ class Store:
 
 
 def reason_of(error: OSError) -> str:
-    """Say why the disk refused: with the file, where the reason is not the file system's as a whole, and with whose it
-    is, where that may be the reason."""
+    """Describe a disk error, with the file name if it is relevant and an ownership hint for permission errors."""
     reason = error.strerror or str(error)
     if error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO) or error.filename is None:
         return reason
@@ -392,9 +395,9 @@ def reason_of(error: OSError) -> str:
 
 
 def _prepared(files: Files) -> str:
-    """Make the directory; returns why there is none and none can be made.
+    """Create the CIB directory. Return an error message if it is missing and cannot be created.
 
-    Raises `OSError` where there is one that can't be used: what it holds may be this cluster's newest configuration.
+    Raise `OSError` if it exists but is unusable, because it may contain the cluster's newest configuration.
     """
     try:
         files.prepare()
@@ -411,7 +414,7 @@ class _Archives:
     def __init__(self, files: Files) -> None:
         self._files = files
         self.newest = b""
-        """What is to be archived still."""
+        """A version from the journal that has not been archived yet."""
 
     def newest_first(self) -> Iterator[tuple[str, bytes]]:
         if self.newest:

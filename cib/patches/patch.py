@@ -1,6 +1,6 @@
-"""A patch: what leads from one exact version of a CIB to another, as plain values.
+"""The data types of a patch, which transforms one exact version of a CIB into another.
 
-Source: Pacemaker's patchsets of format 2; `to_xml` and `from_xml` are interchangeable with them.
+Source: Pacemaker's patchsets of format 2. `to_xml` and `from_xml` are compatible with them.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ Attributes = tuple[tuple[str, str], ...]
 
 
 class Create(msgspec.Struct, frozen=True, tag=True):
-    """A new element or comment below `path`, at `position` among its final siblings."""
+    """Creates an element or comment under `path`, at `position` among its final siblings."""
 
     path: str
     position: int
@@ -23,7 +23,7 @@ class Create(msgspec.Struct, frozen=True, tag=True):
 
 
 class Modify(msgspec.Struct, frozen=True, tag=True):
-    """Other attributes for the element at `path`; `result` is all that it has afterwards, in order."""
+    """Changes the attributes of the element at `path`. `result` lists all resulting attributes in order."""
 
     path: str
     result: Attributes
@@ -32,14 +32,14 @@ class Modify(msgspec.Struct, frozen=True, tag=True):
 
 
 class Delete(msgspec.Struct, frozen=True, tag=True):
-    """The element at `path` goes; for a comment `position` tells which one, else it is -1."""
+    """Deletes the element at `path`. `position` identifies a comment, and is -1 for an element."""
 
     path: str
     position: int = -1
 
 
 class Move(msgspec.Struct, frozen=True, tag=True):
-    """The element at `path` stands at `position` among its siblings afterwards."""
+    """Moves the element at `path` to `position` among its siblings."""
 
     path: str
     position: int
@@ -64,7 +64,7 @@ class Patch(msgspec.Struct, frozen=True, tag=True):
 
     @property
     def size(self) -> int:
-        """Bytes of its changes, about: what applying it costs."""
+        """The approximate size of the changes in bytes, used to estimate the cost of applying them."""
         return sum(_size_of(change) for change in self.changes)
 
     def to_xml(self) -> bytes:
@@ -78,7 +78,7 @@ class Patch(msgspec.Struct, frozen=True, tag=True):
 
 
 def touches_configuration(change: Change) -> bool:
-    """Say whether a change concerns the configuration (as Pacemaker decides it)."""
+    """Return whether a change affects the configuration, by the same rule as in Pacemaker."""
     if isinstance(change, Create) and change.path == "/cib":
         return change.xml.startswith(b"<configuration")
     return change.path.startswith("/cib/configuration")
@@ -142,7 +142,7 @@ def read_fragment(xml: bytes) -> Element:
 
 
 def _last_name(path: str) -> str:
-    # An id may hold a slash, a name may not: cut the ids first.
+    # Ids can contain slashes but tags cannot, so strip the id first.
     return path.split("[@id='")[-2].rsplit("/", 1)[-1] if path.endswith("']") else path.rsplit("/", 1)[-1]
 
 

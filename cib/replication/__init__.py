@@ -1,4 +1,4 @@
-"""One node's copy of the CIB, kept alike with the others: events in, effects out. `cib.replica` is the door.
+"""Sans-I/O components that keep the nodes' copies of the CIB identical. The entry point is `cib.replica`.
 
-What may be acknowledged, and when, is decided here: see docs/design/cib.md before you change an order of effects.
+This package decides when a write may be acknowledged. Read docs/design/cib.md before you reorder any effects.
 """

@@ -1,11 +1,10 @@
-"""When a configuration change may be acknowledged: when it is on enough disks to survive.
+"""Decides when a configuration change is on enough disks to be acknowledged.
 
-With a majority of all votes in the view: when nodes with a majority of all votes, in the view or not, have it. Where
-the view has its quorum from two_node or from a node that started alone, or has none and the operator forced the write:
-when every member of the view has it. So is what the operator forces while too few nodes for a majority are there.
+Normally, nodes with a majority of all votes must store the change. Every member of the view must store it if quorum
+comes from two_node or from a node that started alone, or if the operator forces a write without a majority.
 
-While the list of votes itself changes by one node, a majority of the old list and one of the new one are both needed,
-so that no two majorities that share nobody can ever decide.
+While a voter is being added or removed, majorities of both the old and the new voter list are required. Two disjoint
+majorities can therefore never both acknowledge changes.
 """
 
 from __future__ import annotations
@@ -20,16 +19,16 @@ from cib.values.version import ConfigurationVersion
 
 
 class Pending(msgspec.Struct, frozen=True):
-    """A change that waits for disks."""
+    """A configuration change that is not yet on enough disks to be acknowledged."""
 
     settled: Settled
     version: ConfigurationVersion
     forced: bool
-    """The operator wanted it although the partition may not write configuration."""
+    """Whether the operator forced the write, which allows it without quorum."""
 
 
 class Acknowledgements:
-    """Which member has which configuration version on disk in one term of a DC, and what waits for that."""
+    """Tracks, for one DC term, the version on each member's disk and the writes that await acknowledgement."""
 
     def __init__(self) -> None:
         self._kept: dict[str, ConfigurationVersion] = {}
@@ -38,36 +37,39 @@ class Acknowledgements:
 
     @property
     def is_waiting(self) -> bool:
-        """Whether a write waits."""
+        """Whether any write awaits acknowledgement."""
         return bool(self._pending)
 
     @property
     def is_begun(self) -> bool:
-        """Whether any node has a version on disk for which a write waits."""
+        """Whether any node has stored the oldest pending write."""
         oldest = min((pending.version for pending in self._pending), default=None)
         return oldest is not None and any(kept >= oldest for kept in self._kept.values())
 
     @property
     def has_refusals(self) -> bool:
-        """Whether a member's disk refuses."""
+        """Whether any member has reported a disk failure."""
         return bool(self._refused)
 
     def wait(self, settled: Settled, *, forced: bool) -> None:
-        """Acknowledge this write when its version is kept."""
+        """Queue a write for acknowledgement once its version is on enough disks."""
         if all(pending.settled.id != settled.id for pending in self._pending):
             self._pending.append(Pending(settled, settled.version.configuration, forced))
 
     def kept(self, node: str, version: ConfigurationVersion) -> None:
-        """A node has this version, and so all before it, on disk."""
+        """Record that a node has stored this version, which includes all earlier ones."""
         self._kept[node] = max(version, self._kept.get(node, version))
         self._refused.pop(node, None)
 
     def forget_kept(self) -> None:
-        """The DC may write from now on: what was kept counts anew, once it is confirmed."""
+        """Discard all disk reports when the DC gains the right to write.
+
+        From then on, only confirmed versions count.
+        """
         self._kept.clear()
 
     def refused(self, node: str, reason: str) -> None:
-        """A node's disk refuses."""
+        """Record that a node cannot write to its disk."""
         self._refused[node] = reason
 
     def holders(self, version: ConfigurationVersion) -> set[str]:
@@ -75,11 +77,11 @@ class Acknowledgements:
         return {node for node, kept in self._kept.items() if kept >= version}
 
     def is_kept(self, version: ConfigurationVersion, role: RoleChanged, listed: Collection[str]) -> bool:
-        """Say whether enough nodes have it; `listed` are the votes by the document."""
+        """Return whether enough nodes have stored the version. `listed` is the document's voter list."""
         return enough(self.holders(version), role, listed)
 
     def obstacle(self, role: RoleChanged, listed: Collection[str]) -> str:
-        """Return why no change can be kept at present; empty when nothing stands against it."""
+        """Return the reason why too few nodes can store a change, or an empty string if enough can."""
         able = set(role.members) - set(self._refused)
         if enough(able, role, listed):
             return ""
@@ -88,9 +90,9 @@ class Acknowledgements:
         return f"{needed} of {', '.join(sorted(among))} must keep it, and these can't: {', '.join(sorted(missing))}"
 
     def take_kept(self, role: RoleChanged, listed: Collection[str]) -> list[Pending]:
-        """Take out the changes that may be acknowledged, oldest first."""
-        # A partition that may not write must not promise that a change lasts, also not one that it got to know while it
-        # still might: only what was forced in it is answered in it.
+        """Remove and return the changes that can be acknowledged, oldest first."""
+        # A partition that may not write cannot guarantee durability, even for a change that it accepted earlier. It
+        # acknowledges only forced writes.
         answerable = [pending for pending in self._pending if pending.forced or role.config_writes]
         done = [pending for pending in answerable if self._is_answered(pending, role, listed)]
         self._pending = [pending for pending in self._pending if pending not in done]
@@ -100,27 +102,27 @@ class Acknowledgements:
         holders = self.holders(pending.version)
         if enough(holders, role, listed):
             return True
-        # Too few can keep it, the operator wants it all the same: all who are there have it, and the answer says so.
+        # Without a majority, a forced write is acknowledged once all members have it. The reply states their number.
         return pending.forced and bool(self.obstacle(role, listed)) and holders >= set(role.members)
 
     def take_all(self) -> list[Pending]:
-        """Take out everything that waits (it cannot be kept any more)."""
+        """Remove and return all pending changes, when they can no longer reach enough disks."""
         pending, self._pending = self._pending, []
         return pending
 
 
 def enough(holders: set[str], role: RoleChanged, listed: Collection[str]) -> bool:
-    """Say whether a change that these nodes have on disk survives."""
+    """Return whether a change is durable once the nodes in `holders` have stored it."""
     if not role.majority:
         return holders >= set(role.members)
     return all(_majority(holders, votes) for votes in electorates(role.votes, listed))
 
 
 def electorates(votes: Collection[str], listed: Collection[str]) -> list[set[str]]:
-    """Return the sets of which a majority is needed each: the votes in force, and a list that differs by one node.
+    """Return the voter sets that each need a majority: the active voters, and `listed` if it differs by one node.
 
-    A list that differs by more is no step of a change (those go one node at a time), but a document that was made for
-    other nodes or is not filled in yet; then only the votes in force count.
+    Voters change one at a time. A list that differs by more was written for other nodes or is still incomplete, and is
+    ignored.
     """
     in_force, wanted = set(votes), set(listed)
     if wanted and len(in_force ^ wanted) == 1:
@@ -129,7 +131,7 @@ def electorates(votes: Collection[str], listed: Collection[str]) -> list[set[str
 
 
 def _lacking(able: set[str], role: RoleChanged, listed: Collection[str]) -> tuple[int, set[str]]:
-    """Return how many of which nodes must keep a change that these can't keep alone."""
+    """Return the number of copies required, and the node set in which `able` falls short of that number."""
     if not role.majority:
         return len(role.members), set(role.members)
     among = next(votes for votes in electorates(role.votes, listed) if not _majority(able, votes))
@@ -141,10 +143,10 @@ def _majority(holders: set[str], votes: set[str]) -> bool:
 
 
 def vote_change_problem(before: Collection[str], after: Collection[str], votes: Collection[str]) -> str:
-    """Return why the list of nodes may not change like this; empty when it may.
+    """Return the reason why a change to the node list is not allowed, or an empty string.
 
-    Nodes that have a vote already may be entered freely; beyond that a change concerns one node, and the next one has
-    to wait until it is in force.
+    Nodes that already have a vote can be added freely. Otherwise only one voter may change, and the next change must
+    wait until it has taken effect.
     """
     old, new, in_force = set(before), set(after), set(votes)
     if old == new:

@@ -1,7 +1,7 @@
-"""What takes long with a large document, to be done outside of the event that asks for it: examining and reading it.
+"""Parsing, patching and validation of large documents outside the event loop.
 
-The replica asks by an effect and goes on; its shell carries the work out wherever it blocks nobody, and brings the
-result as an event. Small documents are examined and read on the spot, which is quicker than any detour.
+The replica requests the work with an effect. The I/O shell runs it in the background and delivers the result as an
+event. Small documents are processed inline, which is faster.
 """
 
 from __future__ import annotations
@@ -23,73 +23,73 @@ from cib.values.reports import Report
 
 
 class Examine(msgspec.Struct, frozen=True, tag=True):
-    """Say whether this configuration may be in force; answered with Examined of the same `token`."""
+    """Effect: validate a configuration in the background. The reply is `Examined` with the same token."""
 
     token: int
     document: bytes
-    """The document as it would be, its status left empty."""
+    """The proposed document, without its status."""
 
 
 class ReadDocument(msgspec.Struct, frozen=True, tag=True):
-    """Read another node's document; answered with DocumentRead of the same `token`."""
+    """Effect: parse another node's document in the background. The reply is `DocumentRead` with the same token."""
 
     token: int
     document: bytes
 
 
 class TryOut(msgspec.Struct, frozen=True, tag=True):
-    """Carry large requests out on a copy, and say what they change; answered with TriedOut of the same `token`."""
+    """Effect: apply a large write to a copy of the CIB. The reply is `TriedOut` with the same token."""
 
     token: int
     document: bytes
     """The document as it is on disk, without its status."""
     num_updates: int
-    """That of the document as it is."""
+    """The live document's `num_updates`."""
     requests: tuple[Request, ...]
     origin: Origin | None
     user: str
-    """Whose access lists hold, as `cib.access.lists.Subject` writes it."""
+    """The user whose ACLs apply, in the string form of `cib.access.lists.Subject`."""
 
 
 class PatchCopy(msgspec.Struct, frozen=True, tag=True):
-    """Apply a large patch of the DC's to a copy; answered with DocumentRead of the same `token`."""
+    """Effect: apply a large patch from the DC to a copy. The reply is `DocumentRead` with the same token."""
 
     token: int
     document: bytes
     """The document as it is on disk, without its status."""
     num_updates: int
-    """That of the document as it is."""
+    """The live document's `num_updates`."""
     patch: Patch
-    """It changes the configuration, and attributes of the document's root at the most."""
+    """A patch that changes only the configuration and root attributes."""
 
 
 class Tried(msgspec.Struct, frozen=True):
-    """What requests made of the copy."""
+    """The result of applying a write to a copy of the CIB."""
 
     parts: ConfigurationParts
-    """The copy, which is the replica's alone from now on."""
+    """The modified copy. Ownership passes to the replica."""
     patch: Patch
     results: tuple[bytes, ...]
 
 
 class TriedOut(msgspec.Struct, frozen=True, tag=True):
-    """What requests change, or why they are refused."""
+    """Event: a large write was applied to a copy of the CIB, or was rejected."""
 
     token: int
     tried: Tried | None = None
-    """None: they are refused, or did something else than to change the configuration."""
+    """None if the write was rejected or was not purely a configuration change."""
     refusal: RefusedError | None = None
 
 
 class Examined(msgspec.Struct, frozen=True, tag=True):
-    """What is wrong with a configuration."""
+    """Event: the background validation of a configuration finished with these reports."""
 
     token: int
     reports: tuple[Report, ...]
 
 
 class DocumentRead(msgspec.Struct, frozen=True, tag=True):
-    """A document that is the replica's alone from now on; None: `problem` says why there is none."""
+    """Event: a document was parsed or patched in the background. On failure, `parts` is None and `problem` is set."""
 
     token: int
     parts: ConfigurationParts | None
@@ -101,16 +101,16 @@ ApartResult = Examined | TriedOut | DocumentRead
 
 
 def read_document(data: bytes) -> ConfigurationParts:
-    """Read what another node sent, and all that will be asked of it. Raises `ParseError`."""
+    """Parse another node's document and precompute its digest, text and validity. Raise `ParseError` if malformed."""
     return _looked_at(Document.from_bytes(data, "the document of another node"))
 
 
 def _looked_at(document: Document, *, is_valid: bool = False) -> ConfigurationParts:
-    """Return the parts of what the DC has, with everything at hand that is asked for when it comes into force."""
+    """Return the document's `ConfigurationParts` with the digest, text and validity already cached."""
     parts = ConfigurationParts(document)
     parts.digest()
     parts.text()
-    # To know of each part that it is valid saves the next change a look at all of them.
+    # With each part marked valid, the next change need not validate all of them.
     if is_valid:
         parts.trust()
     else:
@@ -119,7 +119,7 @@ def _looked_at(document: Document, *, is_valid: bool = False) -> ConfigurationPa
 
 
 def is_about_configuration(patch: Patch) -> bool:
-    """Whether a patch changes the configuration, and attributes of the document's root at the most."""
+    """Return whether a patch changes the configuration and nothing else except root attributes."""
     return patch.changes_configuration and all(
         touches_configuration(change) or (isinstance(change, Modify) and change.path == "/cib")
         for change in patch.changes
@@ -127,7 +127,7 @@ def is_about_configuration(patch: Patch) -> bool:
 
 
 def work_apart(work: ApartWork, validator: Validator | None) -> ApartResult:
-    """Carry the work out. It touches nothing but what it is given, so any thread may do it."""
+    """Perform one item of background work. It uses only its arguments, so it can run in any thread."""
     match work:
         case Examine(token, data):
             return _examine(token, data, validator)
@@ -187,5 +187,5 @@ def _try_out(work: TryOut, validator: Validator | None) -> TriedOut:
 def _examine(token: int, data: bytes, validator: Validator | None) -> Examined:
     document = Document.from_bytes(data, "the changed document")
     found = validator(document) if validator is not None else ()
-    # All of it stands in one line, which tells nobody anything.
+    # The document is a single line, so line numbers would be meaningless.
     return Examined(token, tuple(report.at(0, report.column) for report in found))

@@ -1,4 +1,4 @@
-"""Writes that become one patch: carried out in their order, each all or nothing."""
+"""Combines several writes into one patch. They are applied in order, each atomically."""
 
 from __future__ import annotations
 
@@ -26,27 +26,27 @@ from ipc.limits import CONFIGURATION_VARIABLE
 
 _ROOT = "/cib"
 _OF_THE_MOMENT = ("have-quorum", "dc-uuid", "no-quorum-panic", "execution-date")
-"""Attributes that change without a new configuration."""
+"""Root attributes that can change without a new configuration version."""
 
 
 class AcceptedWrite(msgspec.Struct, frozen=True):
-    """A write that was carried out. `forced`: the operator wanted it whatever stands against it."""
+    """A write that was applied. `forced` means that the operator overrode the quorum and durability checks."""
 
     settled: Settled
     forced: bool
     was_so: bool = False
-    """A tool wanted the configuration to be as it is already."""
+    """Whether the write changed nothing because the configuration already had the requested state."""
 
 
 class ExamineApart(CibError):
-    """What a write leads to has to be examined outside of the event (`cib.replication.apart`)."""
+    """Raised when the result of a write is too large to validate inline (see `cib.replication.apart`)."""
 
     def __init__(self) -> None:
         super().__init__("the configuration is large")
 
 
 class Batch:
-    """Between its start and `take` the journal of the document holds exactly what its writes did."""
+    """A group of writes that become one patch. Until `take`, the undo journal contains exactly these writes."""
 
     def __init__(
         self,
@@ -57,9 +57,10 @@ class Batch:
         *,
         examined: bool = False,
     ) -> None:
-        """`obstacle`: why no change of the configuration could be kept (see `Acknowledgements`).
+        """Start an empty batch.
 
-        `examined`: what the writes lead to is known to be valid.
+        `obstacle` returns the reason why a configuration change could not be stored (see `Acknowledgements`).
+        `examined` skips validation because the result is known to be valid.
         """
         self._holding = holding
         self._role = role
@@ -71,12 +72,14 @@ class Batch:
         self._validator = None if examined else self._validate
         self._at_once = False
         self._changes: tuple[Change, ...] = ()
-        """What was done, where that is known without reading it off the journal."""
+        """The patch's changes, if they are known without reading the journal."""
         holding.document.forget_journal()
 
     def try_out(self, forward: Forward) -> bytes:
-        """Return what a write makes of the document, without its status, for `Examine`; the document is then as before.
-        Raises `CibError`."""
+        """Return the document, without status, that a write would produce, and roll the write back.
+
+        The result is the input for `Examine`. Raise `CibError` if the write is rejected.
+        """
         document = self._holding.document
         mark, listed, validator = document.mark(), self._voters, self._validator
         self._validator = None
@@ -89,9 +92,9 @@ class Batch:
             document.undo_to(mark)
 
     def carry_out(self, forward: Forward) -> None:
-        """Carry out one write; raises `CibError` and then has changed nothing.
+        """Apply one write. On `CibError`, nothing is changed.
 
-        `ExamineApart`: it takes too long to say here whether what it leads to is valid.
+        Raise `ExamineApart` if the result is too large to validate inline.
         """
         document = self._holding.document
         self._at_once = forward.at_once
@@ -114,13 +117,15 @@ class Batch:
                 raise
             self._voters = listed
         was_so = document.version == before and not forward.at_once and not is_status_only(forward)
-        # What it found may be on no disk yet: then it has to wait just as the write that made it so.
+        # The state that a no-op write found may not be durable yet, so it waits like the write that produced it.
         waits = was_so and self._role.config_writes and enough(set(self._role.members), self._role, self._voters)
         self._count(forward, results, configuration=configuration or waits, was_so=waits)
 
     def take_over(self, forward: Forward, tried: Tried, copied: Attributes) -> None:
-        """Let the configuration be what a write made of a copy of it; raises `CibError` and then has changed nothing.
-        It has to be the only write of its batch. `copied`: the attributes of the copy's root before."""
+        """Install the configuration that a write produced on a copy. On `CibError`, nothing is changed.
+
+        The write must be the only one in its batch. `copied` holds the root attributes from when the copy was made.
+        """
         document, parts = self._holding.document, tried.parts
         if parts.size > self._settings.configuration_max:
             raise _too_large(parts.size, self._settings.configuration_max)
@@ -138,12 +143,12 @@ class Batch:
     def _count(
         self, forward: Forward, results: tuple[bytes, ...], *, configuration: bool, was_so: bool = False
     ) -> None:
-        """A write is in the document."""
+        """Record that a write was applied to the document."""
         settled = Settled(forward.id, forward.floor, self._holding.version, configuration, results)
         self._accepted.append(AcceptedWrite(settled, forward.force, was_so))
 
     def _validate(self, document: Document) -> tuple[Report, ...]:
-        """Say what is wrong with the configuration: quickly where nothing is, as it should be."""
+        """Return the configuration's validation errors. The usual, valid case is checked incrementally."""
         parts, limits = self._holding.parts, self._settings
         if not self._at_once and parts.size > limits.configuration_max:
             raise _too_large(parts.size, limits.configuration_max)
@@ -156,7 +161,7 @@ class Batch:
         return self._holding.validator(document)
 
     def _check(self, forward: Forward, listed: tuple[str, ...]) -> None:
-        """Refuse a configuration change that may not be made or could not be kept."""
+        """Reject a configuration change that lacks quorum, cannot reach enough disks, or changes several voters."""
         if forward.force:
             return
         if not self._role.config_writes:
@@ -172,11 +177,11 @@ class Batch:
         document = self._holding.document
         if self._changes:
             return Patch(self._changes, self._source, document.version)
-        # The digest of the configuration, which `Update` has, is had without going through the status of all nodes.
+        # `Update` carries the configuration digest, which does not require hashing the status section.
         return seal(document, 0, self._source, with_digest=False)
 
     def take(self) -> tuple[tuple[AcceptedWrite, ...], CibVersion]:
-        """Return what was carried out and the version before it, and begin anew."""
+        """Return the applied writes and the version before them, and reset the batch."""
         accepted, source = tuple(self._accepted), self._source
         self._accepted.clear()
         self._changes = ()
@@ -185,7 +190,7 @@ class Batch:
 
 
 def _with_the_moment(wanted: dict[str, str], copied: dict[str, str], present: dict[str, str]) -> dict[str, str]:
-    """Return the attributes that a write wants, with what became of the others since its copy was made."""
+    """Merge concurrent changes to volatile root attributes into `wanted`, unless the write changed them itself."""
     for name in _OF_THE_MOMENT:
         if wanted.get(name) != copied.get(name):
             continue
@@ -204,7 +209,7 @@ def _too_large(size: int, limit: int) -> CibError:
 
 
 def is_status_only(forward: Forward) -> bool:
-    """Whether a write says that it only concerns the status."""
+    """Return whether all requests of a write are addressed to the status section."""
     return all(request.section == "status" or request.xpath.startswith("/cib/status/") for request in forward.requests)
 
 

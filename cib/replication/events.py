@@ -1,4 +1,4 @@
-"""What a replica is told (events) and what it asks for (effects)."""
+"""The events that a CIB replica receives and the effects that it returns."""
 
 from __future__ import annotations
 
@@ -16,18 +16,20 @@ from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 
 TIMER_PREFIX = "replica."
-"""Timers of these names belong to the replica: give their TimerFired back to it."""
+"""The prefix of the replica's timer names. Their `TimerFired` events must be routed to the replica."""
 
 # events
 
 
 class RoleChanged(msgspec.Struct, frozen=True, tag=True):
-    """Who sequences writes from now on.
+    """Event: names the DC that orders writes from now on.
 
-    `role` none: nobody yet; writes wait. member: `dc` does. dc: this node does, from the document that it has now. The
-    controller becomes dc only when it has chosen the winning history among the points of all members that can answer,
-    and of nodes with a majority of the votes at least when it is to write configuration; it gives the winner's document
-    by `Adopt` first. Sent again, with the same view and round, when only quorum, votes or members changed.
+    With role `none`, there is no DC and writes wait. With `member`, the replica follows `dc`. With `dc`, this node
+    orders writes, starting from its current document.
+
+    Before it sends `dc`, the controller must choose the winning history among all responsive members and install that
+    document with `Adopt`. Configuration writes also require that these members have a majority of the votes. The event
+    is repeated with the same view and round when only quorum, voters or members change.
     """
 
     role: Literal["dc", "member", "none"]
@@ -40,60 +42,61 @@ class RoleChanged(msgspec.Struct, frozen=True, tag=True):
     """Names of all nodes that have a vote, in the view or not."""
     quorate: bool = False
     majority: bool = False
-    """Quorum is a majority of all votes; otherwise (two_node, alone) every member must keep a change."""
+    """Whether quorum rests on a majority of all votes.
+
+    Otherwise (two_node, started alone), every member must store a change.
+    """
     config_writes: bool = False
     """Whether configuration may be written without force."""
 
 
 class ClientWrite(msgspec.Struct, frozen=True, tag=True):
-    """Carry out these requests, all or none. Answered with one WriteDone of the same `id`."""
+    """Event: a client asks to apply these requests atomically. The reply is one `WriteDone` with the same id."""
 
     id: int
     requests: tuple[Request, ...]
     user: str = ""
-    """Whose access lists hold, as `cib.access.lists.Subject` writes it."""
+    """The user whose ACLs apply, in the string form of `cib.access.lists.Subject`."""
     client: str = ""
-    """Name of the program, for the record in the document."""
+    """The client program's name, recorded as `update-client`."""
     force: bool = False
     written_at: int = 0
-    """Wall clock seconds, for the record in the document; 0: not recorded."""
+    """The Unix time to record as `cib-last-written`, or 0 to record none."""
     at_once: bool = False
-    """Carried out within the event that brings it to the DC, whatever it costs; for writes that must not outlive the
-    DC's term."""
+    """Whether the DC must apply the write immediately, regardless of cost, so that it cannot outlive the term."""
 
 
 class MessageFrom(msgspec.Struct, frozen=True, tag=True):
-    """Another member's replica said something, in the present view."""
+    """Event: a message arrived from another replica in the current view."""
 
     sender: str
     message: ReplicaMessage
 
 
 class Persisted(msgspec.Struct, frozen=True, tag=True):
-    """What Persist with this token asked for is on disk."""
+    """Event: the `Persist` effect with this token completed, and the version is on disk."""
 
     token: int
 
 
 class PersistFailed(msgspec.Struct, frozen=True, tag=True):
-    """The disk refused; the replica goes on from memory and tries again later."""
+    """Event: a disk write failed. The replica continues from memory and retries later."""
 
     token: int
     reason: str
 
 
 class Adopt(msgspec.Struct, frozen=True, tag=True):
-    """Nodes met and this document's history won (see `cib.replication.history.choose`): take it, keep ours aside if it
-    parted.
+    """Event: replace the local document with the one chosen during a join (see `cib.replication.history.choose`).
 
-    Answered with AdoptionEnded, unless RoleChanged comes before.
+    A diverged local document is saved as a conflicting copy. The reply is `AdoptionEnded`, unless `RoleChanged` arrives
+    first.
     """
 
     document: bytes
     point: HistoryPoint
     settled: tuple[Settled, ...] | None = None
-    """`Replica.settled` of the node that it comes from: without it a write that a client's node sends again after a
-    change of the DC could be carried out twice."""
+    """The source node's `Replica.settled`. Without it, a write resent to the new DC could be applied twice."""
 
 
 Event = RoleChanged | ClientWrite | MessageFrom | Persisted | PersistFailed | Adopt | TimerFired | ApartResult
@@ -104,29 +107,29 @@ StoreEvent = Persisted | PersistFailed
 
 
 class SendTo(msgspec.Struct, frozen=True, tag=True):
-    """Send to these members (never to ourselves)."""
+    """Effect: send a message to these members, which never include this node."""
 
     members: tuple[str, ...]
     message: ReplicaMessage
 
 
 class Persist(msgspec.Struct, frozen=True, tag=True):
-    """Keep this configuration version; answered with Persisted or PersistFailed.
+    """Effect: write this configuration version to disk. The reply is `Persisted` or `PersistFailed`.
 
-    At most one is under way: what came meanwhile is kept together by the next one. `patch` leads from the version that
-    the last successful Persist had; None when that cannot be said.
+    At most one is in flight, and the next one covers all changes made meanwhile. `patch` is the difference from the
+    last stored version, or None if that is unknown.
     """
 
     token: int
     document: bytes
-    """The content of cib.xml, in one line; whoever writes that file lays it out (`cib.document`)."""
+    """The content of cib.xml on one line. The store indents it when it writes the file."""
     point: HistoryPoint
-    """The content of the sidecar."""
+    """The history to store in cib.history."""
     patch: Patch | None = None
 
 
 class Diverged(msgspec.Struct, frozen=True, tag=True):
-    """This document lost and is to be kept aside, where people can list, compare and restore it."""
+    """Effect: save a diverged document as a conflicting copy, which administrators can list, compare and restore."""
 
     document: bytes
     point: HistoryPoint
@@ -134,7 +137,7 @@ class Diverged(msgspec.Struct, frozen=True, tag=True):
 
 
 class WriteDone(msgspec.Struct, frozen=True, tag=True):
-    """The client's write ended."""
+    """Effect: report the result of a write to its client."""
 
     id: int
     outcome: Outcome
@@ -154,13 +157,13 @@ class Adopted(msgspec.Struct, frozen=True, tag=True):
 
 
 class AdoptionEnded(msgspec.Struct, frozen=True, tag=True):
-    """What Adopt brought is this node's document now; or not, when it cannot be read."""
+    """Effect: an `Adopt` has finished. `ok` is false if its document could not be parsed."""
 
     ok: bool
 
 
 class InStep(msgspec.Struct, frozen=True, tag=True):
-    """This member's document is the DC's, as announced for this view and round."""
+    """Effect: this replica is now synchronised with the DC of the given view and round."""
 
     view: int
     round: int
@@ -168,10 +171,9 @@ class InStep(msgspec.Struct, frozen=True, tag=True):
 
 
 class Committed(msgspec.Struct, frozen=True, tag=True):
-    """At the DC, where configuration may be written: this configuration version, and all before it, are kept on enough
-    disks to survive.
+    """Effect: this configuration version and all earlier ones are durable. Only a DC that may write emits it.
 
-    Whatever must not be undone by a crash (a node's new vote above all) is acted on now, not at Changed.
+    Changes that a crash must not undo, especially a new voter, take effect at this point rather than at `Changed`.
     """
 
     version: ConfigurationVersion

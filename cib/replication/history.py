@@ -1,13 +1,12 @@
-"""The history of a CIB: which configuration version followed which, under which quorum; and which of several wins.
+"""The version history of a CIB, and the rule that chooses between the histories of several nodes.
 
-A history is a chain of configuration versions. Each is named by its digest, knows its predecessor's, and carries the
-stamp (view number, election round) of the quorate DC under which it was last confirmed. A DC that begins its term in a
-quorate view stamps its newest version anew before anything counts as kept under it; without that, a change that was
-kept by a majority in an earlier view could later lose to one that was written, but never kept, in between. What a
-partition writes by force, without the right to write, is not confirmed: it counts only among histories that are equal
-up to there.
+A history is a chain of configuration versions, each identified by its digest. It carries the stamp (view number,
+election round) of the quorate DC that last confirmed it. A new DC in a quorate view restamps its newest version before
+it counts any disk reports. Otherwise a change stored by a majority under an old stamp could later lose to an
+unacknowledged change with an intermediate stamp. Forced writes in a partition that may not write are not confirmed.
+They only break ties between otherwise equal histories.
 
-The record is kept beside cib.xml, as one file, never in the document.
+The history is stored in cib.history, never in the document.
 """
 
 from __future__ import annotations
@@ -21,11 +20,11 @@ from cib.values.version import CibVersion, ConfigurationVersion
 from ipc.decoding import from_json
 
 RECENT_MAX = 128
-"""How many configuration versions a record remembers; older ones cannot be told from strange ones."""
+"""The number of versions in a history. Older versions cannot be distinguished from diverged ones."""
 
 
 class Stamp(msgspec.Struct, frozen=True, order=True):
-    """When in the cluster's history: the number of a quorate view, and the election round in it."""
+    """Identifies a DC's term by the number of its quorate view and the election round."""
 
     view: int
     round: int
@@ -35,7 +34,7 @@ NO_STAMP = Stamp(0, 0)
 
 
 class WriteId(msgspec.Struct, frozen=True, order=True, array_like=True):
-    """Names one write for all time: the node and life of the replica that took it, and its number there."""
+    """The unique id of a write: the node and incarnation of the replica that received it, and a sequence number."""
 
     node: str
     incarnation: int
@@ -43,27 +42,27 @@ class WriteId(msgspec.Struct, frozen=True, order=True, array_like=True):
 
 
 class ChainEntry(msgspec.Struct, frozen=True):
-    """One configuration version of the chain."""
+    """One configuration version in a CIB's history."""
 
     version: ConfigurationVersion
     digest: str
     """`Document.configuration_digest()`."""
     stamp: Stamp = NO_STAMP
     forced: bool = False
-    """Made by a DC that had no right to write configuration."""
+    """Whether the version was forced in a partition that was not allowed to change the configuration."""
     writes: tuple[WriteId, ...] = ()
-    """The writes that made it, so that one that is sent again after a crash is recognised."""
+    """The writes that produced this version, used to recognise a write that is resent after a crash."""
 
 
 class HistoryPoint(msgspec.Struct, frozen=True):
-    """Where a node's CIB stands; what nodes compare when they meet."""
+    """The current version and recent history of a node's CIB, which the DC compares when nodes join."""
 
     version: CibVersion
     digest: str
-    """Of the newest configuration version."""
+    """The digest of the newest configuration version."""
     stamp: Stamp = NO_STAMP
     confirmed: ConfigurationVersion = ConfigurationVersion(0, 0)
-    """The newest version that a DC that might write made or confirmed under the stamp; what is later was forced."""
+    """The newest version that a DC with the right to write created or confirmed. Later versions were forced."""
     recent: tuple[ChainEntry, ...] = ()
     """The newest configuration versions, oldest first, the present one included."""
     members: tuple[str, ...] = ()
@@ -76,20 +75,20 @@ class HistoryPoint(msgspec.Struct, frozen=True):
 
 
 class Relation(Enum):
-    """How one history stands to another."""
+    """The relationship between two CIB histories."""
 
     SAME = "same"
     """Both end at the same configuration version."""
     BEHIND = "behind"
-    """It is an earlier part of the other."""
+    """The first history is a prefix of the second."""
     AHEAD = "ahead"
-    """The other is an earlier part of it."""
+    """The second history is a prefix of the first."""
     PARTED = "parted"
-    """They went different ways; one of them is lost unless it is kept aside."""
+    """The histories have diverged. One is lost unless it is saved as a conflicting copy."""
 
 
 def relation(ours: HistoryPoint, theirs: HistoryPoint) -> Relation:
-    """Say how `ours` stands to `theirs`. What is too old to be told counts as parted: keeping too much is safe."""
+    """Compare two histories. One that is too old to compare counts as diverged, since an extra copy is harmless."""
     if ours.version.configuration == theirs.version.configuration and ours.digest == theirs.digest:
         return Relation.SAME
     if _contains(theirs, ours):
@@ -100,7 +99,7 @@ def relation(ours: HistoryPoint, theirs: HistoryPoint) -> Relation:
 
 
 def _contains(longer: HistoryPoint, shorter: HistoryPoint) -> bool:
-    # The empty document that every new node starts with is behind everything.
+    # The empty document of a new node precedes every history.
     if shorter.version.configuration == ConfigurationVersion(0, 0):
         return True
     return any(
@@ -109,16 +108,15 @@ def _contains(longer: HistoryPoint, shorter: HistoryPoint) -> bool:
 
 
 def choose(points: Sequence[HistoryPoint], *, cold_start: bool = False) -> int:
-    """Return the index of the history that wins when nodes meet; the first of equals.
+    """Return the index of the history that the cluster should use. `points` must not be empty.
 
-    At a cold start (no member comes from a running quorate view) admin_epoch decides first: it is the operator's
-    override. Then the later stamp, under it the newer confirmed version, then admin_epoch, epoch and num_updates. Equal
-    on all of these but not the same: the greater digest, so that every node would choose alike. `points` must not be
-    empty.
+    At a cold start (no member comes from a running quorate view), the highest `admin_epoch` wins, as the operator's
+    override. The next criteria are the stamp, the confirmed version, and the full version triple. The digest breaks
+    ties, so that all nodes choose alike. Among identical histories, the first is chosen.
 
-    Safe: a change that was acknowledged was kept under some stamp S by a majority. A later quorate view shares a
-    member with it, whose point has a stamp of at least S; a point with a later stamp was confirmed by a DC that had
-    chosen among the points of a majority itself, so it contains the change, by induction over the stamps.
+    Safety: an acknowledged change was stored by a majority under some stamp S. Any later quorate view includes one of
+    those nodes, whose stamp is at least S. A history with a later stamp was confirmed by a DC that itself chose among a
+    majority, so by induction it contains the change.
     """
     assert points, "there is at least our own history"
 
@@ -155,9 +153,10 @@ def confirm(point: HistoryPoint, stamp: Stamp, members: tuple[str, ...]) -> Hist
 
 
 def cut(entries: tuple[ChainEntry, ...]) -> HistoryPoint:
-    """Return the history that ends with the last of these versions.
+    """Return the history that ends with the last of these entries.
 
-    Only the stamp under which it was made is sure: a later one may have confirmed versions that are missing here.
+    It uses the stamp under which that version was created, because a later stamp may have confirmed versions that are
+    missing here.
     """
     last = entries[-1]
     version = CibVersion(last.version.admin_epoch, last.version.epoch, 0)
@@ -167,13 +166,13 @@ def cut(entries: tuple[ChainEntry, ...]) -> HistoryPoint:
 
 
 def at_version(point: HistoryPoint, version: CibVersion) -> HistoryPoint:
-    """Return the history with another count of status updates."""
+    """Return the history with a different `num_updates`."""
     assert version.configuration == point.version.configuration
     return msgspec.structs.replace(point, version=version)
 
 
 def start(version: CibVersion, digest: str) -> HistoryPoint:
-    """Return the history of a document of which nothing is known but its present state."""
+    """Return a one-entry history for a document whose past is unknown."""
     entry = ChainEntry(version.configuration, digest)
     return HistoryPoint(version, digest, NO_STAMP, version.configuration, (entry,))
 

@@ -1,4 +1,4 @@
-"""What a replica has: the document, where its history stands, and which writes are in it."""
+"""The state of a CIB replica: its document, its version history and the record of applied writes."""
 
 from __future__ import annotations
 
@@ -19,31 +19,29 @@ from ipc.note import Note
 
 
 class ReplicaSettings(msgspec.Struct, frozen=True):
-    """What the controller gives a new replica."""
+    """The identity, timeouts and size limits of a CIB replica."""
 
     node: str
     incarnation: int
-    """Greater than that of every earlier replica of this node since its boot; see `Outbox.go_past`."""
+    """Greater than for any earlier replica on this node since boot. See `OpenWrites.go_past`."""
     deadline_ms: int = 30_000
-    """How long a client's write may take before it is told that its outcome is unknown (Pacemaker's tools wait so)."""
+    """The time after which a write's outcome is reported as unknown. It matches the timeout of Pacemaker's tools."""
     resend_ms: int = 2_000
-    """How long a request to the DC may be without an answer before it is sent again."""
+    """The interval at which unanswered requests are resent to the DC."""
     retry_ms: int = 5_000
-    """How long after the disk refused it is tried again."""
+    """The delay before a failed disk write is retried."""
     configuration_max: int = CONFIGURATION_BYTES_MAX
-    """A change that makes the configuration larger than so many bytes is refused."""
+    """The maximum size of the configuration in bytes."""
     document_max: int = DOCUMENT_BYTES_MAX
-    """So many bytes the document may have with its status; see `cib.tree.size_limit`."""
+    """The maximum size of the document, including its status, in bytes. See `cib.tree.size_limit`."""
     apart_from: int = 256 * 1024
-    """So many bytes are examined and read outside of the event (`cib.replication.apart`): each of it takes about 10
-    ms."""
+    """The size from which parsing and validation run in the background. Each takes about 10 ms at this size."""
     try_from: int = 64 * 1024
-    """Requests and patches with so many bytes are carried out on a copy, outside of the event; then the configuration
-    of the copy takes the place of the document's."""
+    """The size from which a write or patch is applied in the background, to a copy that then replaces the original."""
 
 
 class Holding:
-    """The document and what belongs to it; they change together."""
+    """A replica's document, history and write ledger, which are always updated together."""
 
     def __init__(self, parts: ConfigurationParts, point: HistoryPoint, validator: Validator | None) -> None:
         assert point.version == parts.document.version, "a history belongs to its document"
@@ -57,23 +55,21 @@ class Holding:
 
     @property
     def document(self) -> Document:
-        """The document."""
         return self.parts.document
 
     @property
     def version(self) -> CibVersion:
-        """The document's version."""
         return self.document.version
 
     def next_token(self) -> int:
-        """Return a number for work that is done apart, whose result is worth something to this replica only once."""
+        """Return a new token that matches a background job with its result."""
         self._token += 1
         return self._token
 
     def follow(self, update: Update, members: tuple[str, ...], applied: ConfigurationParts | None = None) -> None:
-        """Apply a patch of the DC's; raises `PatchError` or `OldDataError` and then changes nothing.
+        """Apply an update from the DC. On `PatchError` or `OldDataError`, nothing is changed.
 
-        `applied`: what it made of a copy of this document.
+        `applied` is a copy to which the patch was already applied in the background, if any.
         """
         document = self.document
         if applied is not None and applied.digest() == update.configuration_digest:
@@ -91,16 +87,17 @@ class Holding:
         self.advance(update.settled, update.configuration_digest, members, forced=update.forced)
 
     def exchange_configuration(self, parts: ConfigurationParts) -> None:
-        """Let the configuration of another document take the place of ours; its parts are the replica's from now on."""
+        """Replace the document's configuration with the one in `parts`, and take ownership of `parts`."""
         parts.move_to(self.document)
         self.parts = parts
 
     def advance(
         self, settled: tuple[Settled, ...], digest: str, members: tuple[str, ...], *, forced: bool = False
     ) -> None:
-        """Let history and ledger follow the document, into which these writes went.
+        """Update the history and the ledger after the given writes were applied to the document.
 
-        `digest` names a new configuration version; empty: there is none. `forced`: see `ChainEntry`.
+        `digest` identifies the new configuration version, and is empty if only the status changed. For `forced`, see
+        `ChainEntry`.
         """
         version = self.document.version
         if digest:
@@ -116,10 +113,10 @@ class Holding:
             self.ledger.add(each)
 
     def find(self, write: WriteId) -> Settled | None:
-        """Return what is known of a write that is in the document.
+        """Return the record of a write if the document already contains it.
 
-        The ledger is lost with the process; the history beside the document still tells which writes made the last
-        configuration versions.
+        The ledger does not survive a restart, but the history on disk lists the writes of recent configuration
+        versions.
         """
         version = self._made.get(write)
         if version is None:
@@ -127,7 +124,7 @@ class Holding:
         return self.ledger.find(write) or Settled(write, 0, version, configuration=True)
 
     def last_write_of(self, node: str) -> WriteId | None:
-        """Return the last write of a node that `find` knows; None where it knows none."""
+        """Return the id of the newest known write from a node, or None."""
         writes = (write for write in (*self._made, self.ledger.last_of(node)) if write and write.node == node)
         return max(writes, key=lambda write: (write.incarnation, write.number), default=None)
 
@@ -139,11 +136,11 @@ class Holding:
         *,
         count_past: bool = False,
     ) -> list[Diverged | Adopted | Note]:
-        """Replace everything by another node's document; ours is kept aside when it is not part of the other's past.
+        """Replace the state with another node's document. Save the local one unless it is an ancestor of the new one.
 
-        `settled` are the writes that it contains; None: not known, then those of ours count that must be in it.
-        `count_past`: where only our count of status updates is higher, let the document's go past it, so that this
-        node's version does not go back (all others will follow us, if we are to be DC).
+        `settled` lists the writes in the new document. If it is None, the local records that the document must contain
+        are kept. With `count_past`, `num_updates` is raised above a higher local value, so that the version on the
+        future DC does not decrease.
         """
         effects: list[Diverged | Adopted | Note] = []
         document = parts.document
@@ -165,7 +162,7 @@ class Holding:
         return [*effects, Adopted(document.version)]
 
     def divergence(self, reason: str) -> list[Diverged | Adopted | Note]:
-        """Keep the present document aside and say so."""
+        """Return the effects that save the current document as a conflicting copy and log a warning."""
         note = Note(
             "warning",
             "cib.diverged",
@@ -179,14 +176,14 @@ def _writes_of(point: HistoryPoint) -> dict[WriteId, CibVersion]:
     return {write: CibVersion(*entry.version, 0) for entry in point.recent for write in entry.writes}
 
 
-# Which writes were carried out: so that one that is sent again to another DC is not carried out twice.
+# The ledger records applied writes, so that a write resent to a new DC is not applied twice.
 #
-# Every replica keeps it, fed by the DC's updates, because any replica may be the next DC. It is bounded by what the
-# nodes have outstanding: each write tells below which number its replica waits for nothing any more.
+# Every replica maintains it from the DC's updates, because any replica can become DC. Its size is bounded by the
+# outstanding writes: each write carries a floor below which its sender's records can be discarded.
 
 
 class _Origin:
-    """The writes of one life of one replica."""
+    """The applied writes from one incarnation of one replica."""
 
     __slots__ = ("floor", "incarnation", "settled")
 
@@ -197,13 +194,13 @@ class _Origin:
 
 
 class WriteLedger:
-    """Settled writes by node; only a node's latest life counts, earlier ones wait for nothing."""
+    """The applied writes of each node's latest incarnation. Earlier incarnations cannot resend theirs."""
 
     def __init__(self) -> None:
         self._origins: dict[str, _Origin] = {}
 
     def add(self, settled: Settled) -> None:
-        """Note that a write was carried out."""
+        """Record that a write was applied."""
         origin = self._origin(settled.id)
         if origin is None:
             return
@@ -214,32 +211,32 @@ class WriteLedger:
                 del origin.settled[number]
 
     def find(self, write: WriteId) -> Settled | None:
-        """Return what is known of a write that was carried out."""
+        """Return the record of an applied write, or None."""
         origin = self._origins.get(write.node)
         if origin is None or origin.incarnation != write.incarnation:
             return None
         return origin.settled.get(write.number)
 
     def is_over(self, write: WriteId) -> bool:
-        """Say whether nobody waits for this write any more (an old duplicate)."""
+        """Return whether a write is an old duplicate that its sender no longer waits for."""
         origin = self._origins.get(write.node)
         if origin is None or origin.incarnation < write.incarnation:
             return False
         return origin.incarnation > write.incarnation or write.number < origin.floor
 
     def last_of(self, node: str) -> WriteId | None:
-        """Return the last write of that life of a node's replica whose writes count; None where none is known."""
+        """Return the id of the newest write from a node's latest incarnation, or None."""
         origin = self._origins.get(node)
         return None if origin is None else WriteId(node, origin.incarnation, max(origin.settled, default=origin.floor))
 
     def content(self) -> tuple[Settled, ...]:
-        """Return everything, for a replica that takes the whole document."""
+        """Return all records, for inclusion in a snapshot."""
         return tuple(
             origin.settled[number] for _, origin in sorted(self._origins.items()) for number in sorted(origin.settled)
         )
 
     def replace(self, content: tuple[Settled, ...]) -> None:
-        """Take what came with a whole document."""
+        """Replace all records with those from a snapshot."""
         self._origins.clear()
         for settled in content:
             self.add(settled)

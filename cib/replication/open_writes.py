@@ -1,4 +1,4 @@
-"""The writes that this node's clients wait for, until the DC says how they ended or their time is over."""
+"""Tracks the writes of local clients until the DC answers them or they time out."""
 
 from __future__ import annotations
 
@@ -11,21 +11,21 @@ from cib.replication.history import WriteId
 from ipc.units import Milliseconds
 
 OUTSTANDING_MAX = 1024
-"""Writes of one node that may wait at a time; further ones are refused."""
+"""The maximum number of pending writes per node. Further writes are rejected."""
 
 
 class Waiting(msgspec.Struct, frozen=True):
-    """One write: the client's id, what is sent for it, and when the client is told that nothing came of it."""
+    """A pending write: the client's request id, the message for the DC, and the deadline."""
 
     client_id: int
     forward: Forward
     deadline: Milliseconds
     in_doubt: bool = False
-    """The DC of an earlier term may have carried it out."""
+    """Whether the DC of an earlier term may have applied the write."""
 
 
 class OpenWrites:
-    """Writes by their number, oldest first."""
+    """This node's unanswered writes, ordered by sequence number."""
 
     def __init__(self, node: str, incarnation: int, deadline_ms: int) -> None:
         self._node = node
@@ -37,11 +37,11 @@ class OpenWrites:
 
     @property
     def is_full(self) -> bool:
-        """Whether no further write can wait."""
+        """Whether the limit of pending writes has been reached."""
         return len(self._waiting) >= OUTSTANDING_MAX
 
     def add(self, write: ClientWrite, now: Milliseconds) -> Forward:
-        """Take a client's write; returns what is to be sent to the DC."""
+        """Register a client's write and return the message to send to the DC."""
         number, self._next = self._next, self._next + 1
         floor = next(iter(self._waiting), number)
         forward = Forward(
@@ -58,14 +58,13 @@ class OpenWrites:
         return forward
 
     def go_past(self, known: WriteId | None) -> None:
-        """Before writes are sent to a new DC: be a later life than the one that the cluster knows of this node.
+        """Ensure that this replica's incarnation is newer than any earlier one of this node that the new DC knows.
 
-        An incarnation is a time since the boot, so after the next boot it may be smaller, or the same. The DC would
-        drop such writes as those of a life that is over, or take them for ones that it has carried out.
+        The incarnation is derived from the uptime, so after a reboot it can be lower than before, or equal. The DC
+        would then drop new writes as obsolete or mistake them for duplicates.
 
-        `known` is the last write of this node in the DC's document. A node that starts alone knows less than the
-        others do, so two of its lives may go past the same one: each by the time of its own start, which keeps them
-        apart.
+        `known` is this node's last write in the DC's document. A node that starts alone has stale information, so two
+        incarnations can see the same `known`. Each adds its own start time to keep their numbers distinct.
         """
         if known is not None and self._is_of_another_life(known):
             self._incarnation = known.incarnation + 1 + self._started
@@ -80,25 +79,25 @@ class OpenWrites:
         return not self._has_sent or known.number >= self._next
 
     def doubt_all(self) -> None:
-        """The term is over in which they were sent."""
+        """Mark all pending writes as possibly applied, because the term in which they were sent has ended."""
         self._waiting = {number: replace(waiting, in_doubt=True) for number, waiting in self._waiting.items()}
 
     def settle(self, write: WriteId) -> Waiting | None:
-        """Take out a write that ended; None where nobody waits for it any more."""
+        """Remove and return a finished write, or None if it is no longer pending."""
         if (write.node, write.incarnation) != (self._node, self._incarnation):
             return None
         return self._waiting.pop(write.number, None)
 
     def outstanding(self) -> list[Forward]:
-        """Return everything that is to be sent again, in the order in which it came."""
+        """Return the messages of all pending writes for resending, oldest first."""
         return [waiting.forward for waiting in self._waiting.values()]
 
     def next_deadline(self) -> Milliseconds | None:
-        """Return when the oldest write's time is over."""
+        """Return the deadline of the oldest pending write, if any."""
         return next((waiting.deadline for waiting in self._waiting.values()), None)
 
     def overdue(self, now: Milliseconds) -> list[Waiting]:
-        """Take out the writes whose time is over."""
+        """Remove and return the writes that have timed out."""
         late = [waiting for waiting in self._waiting.values() if waiting.deadline <= now]
         for waiting in late:
             del self._waiting[waiting.forward.id.number]

@@ -1,7 +1,7 @@
-"""The configuration of one document in parts, so that a small change of a large one costs little.
+"""Caches the text, ids and validity of each configuration element, so that small changes stay cheap.
 
-Its digest, its text and whether it is valid are put together from those of its parts: the elements in its sections.
-What did not change is not looked at again.
+A part is a direct child of a section. The digest, text and validity of the configuration are assembled from its parts,
+and only changed parts are processed again.
 """
 
 from __future__ import annotations
@@ -15,12 +15,14 @@ from cib.tree.schema_versions import NONE, schema_names, version_of
 from cib.tree.xml import Element, is_comment, parse, serialise, shell_of, shell_text
 
 _LISTS = frozenset({"resources", "constraints"})
-"""Sections that are lists in the grammar of every version: each element in them can be judged without the others. All
-other sections are small, and are judged as a whole when they changed."""
+"""Sections that every schema version defines as lists, so that each child can be validated alone.
+
+The other sections are small, and are validated as a whole when they change.
+"""
 
 
 class _Part:
-    """What is known of one element (a section's: without what is in it)."""
+    """The cached text, ids and references of one element. For a section, the children are excluded."""
 
     __slots__ = ("canonical", "ids", "references", "text")
 
@@ -32,7 +34,7 @@ class _Part:
 
 
 class _Section:
-    """A section: its own attributes, what is in it, and both texts of all together (empty: to be made anew)."""
+    """The cache for one section: its own tag, its parts, and the combined texts, which are rebuilt when empty."""
 
     __slots__ = ("_canonical", "_text", "is_judged", "parts", "shell", "unjudged")
 
@@ -40,24 +42,24 @@ class _Section:
         self.shell = shell
         self.parts: dict[Element, _Part] = {}
         self.unjudged: dict[Element, _Part] = {}
-        """Those of them of which it is not known that they conform to the grammar."""
+        """The parts that have not been validated against the schema yet."""
         self.changed()
 
     def changed(self) -> None:
-        """Something in it is another one."""
+        """Invalidate the section's cached text and validity."""
         self.is_judged = False
         self._text = self._canonical = b""
 
     @property
     def text(self) -> bytes:
-        """All of it in one line."""
+        """The whole section, serialised on one line."""
         if not self._text:
             self._text = enclose(self.shell.text, [part.text for part in self.parts.values()])
         return self._text
 
     @property
     def canonical(self) -> bytes:
-        """The same as digests are made of it: usually the very same."""
+        """The section's canonical text for digests, which is usually identical to `text`."""
         if not self._canonical:
             parts = self.parts.values()
             if self.shell.canonical is self.shell.text and all(part.canonical is part.text for part in parts):
@@ -68,7 +70,7 @@ class _Section:
 
 
 class ConfigurationParts:
-    """Follows a document, whose changes all have to go through the methods of `Tree`."""
+    """An incremental cache of a configuration's text, digest and validity. All edits must go through `Tree`."""
 
     def __init__(self, document: Document) -> None:
         self.document = document
@@ -81,19 +83,18 @@ class ConfigurationParts:
         self._frame_changed = True
         self._changed_sections: dict[Element, None] = {}
         self._changed_parts: dict[Element, Element] = {}
-        """With the section of each."""
+        """Maps each changed part to its section."""
         self._claim = self.document.root.get("validate-with", "")
         self._owners: dict[str, int] = {}
         self._wanted: dict[str, int] = {}
         self._taken_twice = 0
-        """Ids that more than one element has."""
+        """The number of duplicate ids."""
         self._missing = 0
-        """Ids that are named and that no element has."""
+        """The number of referenced ids that do not exist."""
         self._size = 0
 
     def move_to(self, document: Document) -> None:
-        """Let this configuration take the place of the one in `document`, and follow that from now on: a configuration
-        that was looked at elsewhere need not be looked at again."""
+        """Move this configuration into `document`, replacing the one there, and keep the cached results."""
         configuration, replaced = self._configuration, document.section("configuration")
         assert configuration is not None
         assert replaced is not None
@@ -102,33 +103,33 @@ class ConfigurationParts:
         document.watcher = self._touched
         self.document = document
 
-    # what belongs to the whole
+    # Properties of the whole configuration
 
     def digest(self) -> str:
-        """Return `Document.configuration_digest`."""
+        """Return the same value as `Document.configuration_digest`, using the cache."""
         self._refresh()
         return configuration_digest(self.document.root, self._enclosed(canonical_text=True))
 
     def text(self) -> bytes:
-        """Return `Document.to_compact_disk_bytes`."""
+        """Return the same text as `Document.to_compact_disk_bytes`, using the cache."""
         self._refresh()
         return self.document.to_compact_disk_bytes(self._enclosed(canonical_text=False))
 
     @property
     def size(self) -> int:
-        """Bytes of the configuration, about: what handling all of it costs."""
+        """The approximate size of the configuration in bytes."""
         self._refresh()
         return self._size
 
     @property
     def unjudged_bytes(self) -> int:
-        """How much `is_valid` has to look at, without the small sections."""
+        """The size of the resources and constraints that `is_valid` still has to validate."""
         self._refresh()
         lists = [known for section, known in self._sections.items() if section.tag in _LISTS]
         return sum(len(part.text) for known in lists for part in known.unjudged.values())
 
     def is_valid(self) -> bool:
-        """Say whether `cib.schema.validate` finds nothing wrong; where it does not, that has to be asked what it is."""
+        """Return whether the configuration is valid. If not, call `cib.schema.validate` for the details."""
         root = self.document.root
         claim = root.get("validate-with", "")
         if claim == NONE or claim not in schema_names():
@@ -139,7 +140,7 @@ class ConfigurationParts:
         try:
             frame = self._frame()
         except ParseError:
-            # It nests deeper than anything that is read.
+            # The nesting exceeds the parser's depth limit.
             return False
         if not conforms(frame, claim):
             return False
@@ -147,7 +148,7 @@ class ConfigurationParts:
         return True
 
     def trust(self) -> None:
-        """The document as it is now was found valid."""
+        """Mark the current document as valid, because it was validated elsewhere."""
         self._refresh()
         self._all_judged()
 
@@ -167,9 +168,9 @@ class ConfigurationParts:
         return enclose(shell, [known.text for known in self._sections.values()])
 
     def _frame(self) -> Element:
-        """Return the document without its status and without what is known to conform.
+        """Return the document without its status and without the parts that are known to be valid.
 
-        To read it from the texts that are at hand takes less time than to make it of elements.
+        Parsing the cached texts is faster than copying elements.
         """
         root = self.document.root
         inside: list[bytes] = []
@@ -181,17 +182,17 @@ class ConfigurationParts:
                 inside.append(serialise(child))
         return parse(enclose(shell_text(root), inside), "the configuration")
 
-    # following the document
+    # Change tracking
 
     def _touched(self, element: Element) -> None:
-        """An element's attributes or the list of its children changed."""
+        """Record that an element's attributes or children changed."""
         part = section = below = None
         current = element
         while (parent := current.getparent()) is not None:
             part, section, below = section, below, current
             current = parent
         if current is not self.document.root or below is None:
-            # Which child is the configuration may be another one now.
+            # The `configuration` element itself may have been replaced.
             self._frame_changed = True
         elif below.tag != "configuration":
             return
@@ -203,11 +204,11 @@ class ConfigurationParts:
             self._changed_parts[part] = section
 
     def _refresh(self) -> None:
-        """Look at what changed since the last time."""
+        """Update the cache for the elements that changed since the last call."""
         document = self.document
         claim = document.root.get("validate-with", "")
         if claim != self._claim or document.section("configuration") is not self._configuration:
-            # What counts as an id depends on the version.
+            # The schema version determines which attributes are ids.
             self._forget()
         if self._frame_changed:
             self._frame_changed = False
@@ -265,7 +266,7 @@ class ConfigurationParts:
         return part
 
     def _count(self, part: _Part, by: int) -> None:
-        """Take an element into account, or out of it."""
+        """Add a part to the size, id and reference counts (`by` 1), or remove it (`by` -1)."""
         self._size += by * len(part.text)
         for identity in part.ids:
             before = self._owners.get(identity, 0)
@@ -285,7 +286,7 @@ class ConfigurationParts:
 
 
 def _unjudged(section: Element, known: _Section) -> bytes:
-    """Return the text of a section without what is known to conform."""
+    """Return the text of a section without the parts that are known to be valid."""
     if section.tag in _LISTS or known.is_judged:
         return enclose(known.shell.text, [part.text for part in known.unjudged.values()])
     return known.text

@@ -1,4 +1,4 @@
-"""Keeping configuration versions on this node's disk: one at a time, the newest next."""
+"""Schedules writes of the configuration to this node's disk, one at a time."""
 
 from __future__ import annotations
 
@@ -19,17 +19,16 @@ PersisterEffect = Persist | SetTimer | Note
 
 
 class Persister:
-    """Knows what is on disk, what is being written and whether something newer waits.
+    """Tracks the version on disk, the write in flight, and whether a newer version is waiting.
 
-    While one write is under way further versions only wait: the next write takes the newest and so keeps them all
-    (one fsync for many changes).
+    After each write, only the newest waiting version is written, so one fsync can cover many changes.
     """
 
     def __init__(self, kept: HistoryPoint | None, settings: ReplicaSettings) -> None:
         self.kept = kept
-        """What is on disk; None: nothing, or not known."""
+        """The history of the version on disk, or None if there is none or it is unknown."""
         self.failure = ""
-        """Why the disk refused last; empty while it works."""
+        """The last disk error. Empty while writes succeed."""
         self._retry_ms = settings.retry_ms
         self._token = 0
         self._writing: HistoryPoint | None = None
@@ -37,13 +36,13 @@ class Persister:
         self._patches: list[Patch | None] = []
 
     def keep(self, parts: ConfigurationParts, point: HistoryPoint, patch: Patch | None) -> list[PersisterEffect]:
-        """Keep the document as it is now; `patch` led to it (None: it came as a whole)."""
+        """Schedule the current document for writing. `patch` is the change that produced it, or None for a snapshot."""
         self._patches.append(patch)
         self._dirty = True
         return [] if self._writing is not None else self._write(parts, point)
 
     def persisted(self, token: int, parts: ConfigurationParts, point: HistoryPoint) -> list[PersisterEffect]:
-        """The disk has what was asked for; goes on with what waits."""
+        """Record a completed disk write, and start the next one if a newer version is waiting."""
         if token != self._token or self._writing is None:
             return []
         effects: list[PersisterEffect] = []
@@ -53,7 +52,7 @@ class Persister:
         return effects + (self._write(parts, point) if self._dirty else [])
 
     def failed(self, token: int, reason: str, now: Milliseconds) -> list[PersisterEffect]:
-        """The disk refused; it is tried again after a while or at the next change."""
+        """Record a failed disk write. It is retried after a delay or at the next change."""
         if token != self._token or self._writing is None:
             return []
         self._writing, self._dirty = None, True
@@ -65,7 +64,7 @@ class Persister:
         return [*([note] if new else []), SetTimer(RETRY_TIMER, Milliseconds(now + self._retry_ms))]
 
     def retry(self, parts: ConfigurationParts, point: HistoryPoint) -> list[PersisterEffect]:
-        """RETRY_TIMER fired."""
+        """Retry a failed disk write when RETRY_TIMER fires."""
         return self._write(parts, point) if self._dirty and self._writing is None else []
 
     def _write(self, parts: ConfigurationParts, point: HistoryPoint) -> list[PersisterEffect]:

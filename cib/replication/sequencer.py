@@ -1,8 +1,8 @@
-"""The DC's side of replication: puts all writes into one order, and says when each may be acknowledged.
+"""The DC's side of CIB replication, which orders all writes and decides when each can be acknowledged.
 
-Writes that arrive together are carried out one after the other and become one patch, with one digest, one write to
-each disk and one round of acknowledgements. Each write is checked and either in force or without any trace, and has a
-version of its own, of which only the patch's last one is ever seen.
+Writes that arrive together are applied in sequence and form one patch, with one digest, one write per disk and one
+round of acknowledgements. Each write is validated and applied atomically. Each has its own version number, but only the
+patch's final version is ever visible.
 """
 
 from __future__ import annotations
@@ -40,27 +40,28 @@ from ipc.timers import SetTimer
 from ipc.units import Milliseconds
 
 COMMIT_TIMER = f"{TIMER_PREFIX}commit"
-"""Set when something is to be carried out now."""
+"""A zero-delay timer that applies the queued writes."""
 GATHER_TIMER = f"{TIMER_PREFIX}gather"
-"""Set for at once by writes that may wait until the events that came with them were heard: together they are one patch,
-one message to the members and one step of whoever follows the document."""
+"""A zero-delay timer that lets status writes wait for other pending events, so that they share one patch."""
 GROUP_TIMER = f"{TIMER_PREFIX}group"
-"""Ends the waiting of configuration changes for those that are on their way to the disks."""
+"""Limits how long configuration changes wait for earlier ones to reach the disks."""
 GROUP_MS_MAX = 100
-"""So long changes of the configuration wait for earlier ones to be acknowledged. Those that came meanwhile go together;
-disks that take longer must not delay them."""
+"""The longest time that configuration changes wait for earlier ones to be acknowledged.
+
+Waiting changes are committed as a group. The limit keeps slow disks from delaying them further.
+"""
 TURN_COST_MAX = 256
-"""What may be done in one turn, in status writes (0.15 ms); the rest waits for the next, so that no turn takes long."""
+"""The work limit per event-loop turn, in units of one status write (0.15 ms)."""
 CONFIGURATION_COST = 5
-"""Cost of a change of the configuration."""
+"""The cost of a configuration change, in status writes."""
 BYTES_PER_COST = 10_000
-"""Of one that is refused, because all of the configuration is looked at to say why, so many bytes cost one more."""
+"""A rejected write costs one more unit per this many bytes, because explaining it scans the whole configuration."""
 QUEUE_MAX = 8192
-"""Writes that may wait for their turn; more are refused."""
+"""The maximum number of queued writes. Further writes are rejected."""
 
 
 class Sequencer:
-    """Exists from when this node becomes DC until it is not; all its promises end with it."""
+    """Orders, applies and acknowledges writes on the DC. An instance lasts for exactly one term."""
 
     def __init__(self, settings: ReplicaSettings, holding: Holding, persister: Persister, role: RoleChanged) -> None:
         assert role.role == "dc"
@@ -71,10 +72,10 @@ class Sequencer:
         self._queue: dict[WriteId, Forward] = {}
         self._gathering = False
         self._grouping = False
-        """Changes of the configuration are on their way to the disks, and further ones wait to go together."""
+        """Whether new configuration changes are held for a group commit while earlier ones are being stored."""
         self._examination: _Examination | None = None
         self._untried: WriteId | None = None
-        """A large write that can't be tried out on a copy."""
+        """A large write that must be applied inline because it cannot be applied to a copy."""
         self._acknowledgements = Acknowledgements()
         self._traceless = _TracelessWrites()
         self._committed: ConfigurationVersion | None = None
@@ -88,13 +89,13 @@ class Sequencer:
     # beginning a term
 
     def start(self, now: Milliseconds) -> list[Effect]:
-        """Tell all members which document holds from now on."""
+        """Begin the term by announcing the authoritative document to all members."""
         effects = self._confirm()
         self._note_own_disk()
         return [*effects, *self._announce(self._others()), *self._acknowledge(now)]
 
     def role_changed(self, role: RoleChanged, now: Milliseconds) -> list[Effect]:
-        """Same term; members, votes or quorum are others."""
+        """Handle a change of members, voters or quorum within the same term."""
         newcomers = tuple(name for name in role.members if name not in self._role.members)
         gains_writes = role.config_writes and not self._role.config_writes
         self._role = role
@@ -106,10 +107,10 @@ class Sequencer:
         return [*(self._announce(newcomers) if newcomers else []), *self._acknowledge(now)]
 
     def _confirm(self) -> list[Effect]:
-        """Stamp the newest configuration version with this term, before anything is acknowledged in it.
+        """Stamp the newest configuration version with this term before anything is acknowledged.
 
-        Safety: see `cib.history`. Where configuration may not be written, nothing is confirmed: a part of the cluster
-        that only holds on must not win over one that went on.
+        See `cib.replication.history` for the safety argument. A partition that may not write confirms nothing, because
+        its history must not win over that of a partition that accepted changes.
         """
         point = self._holding.point
         if not self._role.config_writes:
@@ -130,7 +131,7 @@ class Sequencer:
     # writes
 
     def offer(self, forward: Forward, now: Milliseconds) -> list[Effect]:
-        """Take a write, unless it was taken before."""
+        """Queue a write. A duplicate is never applied again, but may get its earlier answer."""
         if (answers := self._traceless.answers_to(forward)) is not None:
             return answers
         settled = self._holding.find(forward.id)
@@ -149,12 +150,12 @@ class Sequencer:
         self._queue[forward.id] = forward
         if self._must_wait(forward):
             return []
-        # What a DC writes itself must not outlive its term, and what may go together with a change of the configuration
-        # gathers while that is on its way to the disks.
+        # The DC's own writes must not outlive its term. Configuration changes need no gathering here, because they are
+        # grouped while an earlier change is being stored.
         return self._gather(now) if is_status_only(forward) and not forward.at_once else [SetTimer(COMMIT_TIMER, now)]
 
     def _gather(self, now: Milliseconds) -> list[Effect]:
-        """Ask for the turn in which what came together is carried out."""
+        """Schedule a commit for after the events that are already pending."""
         if self._gathering:
             return []
         self._gathering = True
@@ -167,11 +168,11 @@ class Sequencer:
         return self._acknowledge(now)
 
     def gathered(self, now: Milliseconds) -> list[Effect]:
-        """Carry out what came together (GATHER_TIMER fired), unless that was done with something more urgent."""
+        """Commit the gathered writes when GATHER_TIMER fires, unless an earlier commit included them."""
         return self.commit(now) if self._gathering else []
 
     def commit(self, now: Milliseconds) -> list[Effect]:
-        """Carry out what waits (COMMIT_TIMER fired)."""
+        """Apply the queued writes and publish them as a patch."""
         self._gathering = False
         batch = Batch(self._holding, self._role, self._obstacle, self._settings)
         effects: list[Effect] = []
@@ -202,9 +203,9 @@ class Sequencer:
     # large configurations
 
     def _must_wait(self, forward: Forward) -> bool:
-        """Whether a write waits for the one that is being examined, or for those that are on their way to the disks.
+        """Return whether a write must wait for a background validation or for earlier changes to reach the disks.
 
-        Those of the configuration keep their order. Results of operations must not wait: a recovery depends on them.
+        Configuration writes keep their order. Status updates never wait, because recovery depends on operation results.
         """
         if forward.at_once or is_status_only(forward):
             return False
@@ -214,7 +215,7 @@ class Sequencer:
         return self._examination is not None and self._examination.forward.id == write
 
     def _begin_examination(self, batch: Batch, forward: Forward) -> Effect:
-        """See what the write would lead to and have that examined; the document stays as it is until then."""
+        """Request background validation of a write's result. The document stays unchanged meanwhile."""
         try:
             changed = batch.try_out(forward)
         except CibError as error:
@@ -224,7 +225,7 @@ class Sequencer:
         return Examine(token, changed)
 
     def _is_large(self, forward: Forward) -> bool:
-        """Whether already what a write does takes too long here, and not only to say whether that is valid."""
+        """Return whether a write is so large that it must be applied in the background, not only validated there."""
         if forward.at_once or is_status_only(forward) or forward.id == self._untried:
             return False
         size = sum(len(request.xml) for request in forward.requests)
@@ -238,7 +239,7 @@ class Sequencer:
         return TryOut(token, text, version.num_updates, forward.requests, origin_of(forward), forward.user)
 
     def tried_out(self, result: TriedOut, now: Milliseconds) -> list[Effect]:
-        """Let what the large write made of a copy be in force, unless it is refused."""
+        """Install the result of a large write that was applied to a copy, unless it was rejected."""
         examination = self._examination
         if examination is None or result.token != examination.token:
             return []
@@ -250,7 +251,7 @@ class Sequencer:
         if result.refusal is not None:
             return [self._refuse(forward.id, result.refusal)]
         if result.tried is None or self._holding.version.configuration != examination.base:
-            # It concerns the status as well, which the copy has not, or the configuration is another one by now.
+            # The write needs the status, which the copy lacks, or the configuration has changed meanwhile.
             self._untried = forward.id if result.tried is None else None
             self._queue = {forward.id: forward, **self._queue}
             return []
@@ -262,7 +263,7 @@ class Sequencer:
         return self._publish(batch, now)
 
     def examined(self, result: Examined, now: Milliseconds) -> list[Effect]:
-        """Carry the examined write out, unless it is refused."""
+        """Apply or reject a write after its background validation."""
         examination = self._examination
         if examination is None or result.token != examination.token:
             return []
@@ -272,7 +273,7 @@ class Sequencer:
     def _conclude(self, examination: _Examination, result: Examined, now: Milliseconds) -> list[Effect]:
         forward = examination.forward
         if self._holding.version.configuration != examination.base:
-            # What could not wait changed the configuration meanwhile: it is another one that must be examined.
+            # An urgent write changed the configuration meanwhile, so validate again.
             self._queue = {forward.id: forward, **self._queue}
             return []
         try:
@@ -292,7 +293,7 @@ class Sequencer:
         return self._acknowledgements.obstacle(self._role, voters(self._holding.document))
 
     def _publish(self, batch: Batch, now: Milliseconds) -> list[Effect]:
-        """Make what the batch did a patch and send it, before any of its writes is answered."""
+        """Send the batch to the members as one patch, before any of its writes is answered."""
         patch = batch.seal()
         accepted, source = batch.take()
         settled = tuple(each.settled for each in accepted)
@@ -321,28 +322,28 @@ class Sequencer:
         return effects
 
     def group_over(self, now: Milliseconds) -> list[Effect]:
-        """What waited for earlier changes goes now (they are acknowledged, or GROUP_TIMER fired)."""
+        """Release the held configuration writes, once earlier ones are acknowledged or GROUP_TIMER fires."""
         self._grouping = False
         return self._gather(now) if self._queue else []
 
     # acknowledgements
 
     def kept(self, sender: str, message: Kept, now: Milliseconds) -> list[Effect]:
-        """A member has a configuration version on disk, under this term."""
+        """Handle a member's report that it has stored a configuration version under this term."""
         if message.stamp != self.stamp:
             return []
         self._acknowledgements.kept(sender, self._kept_version(message.version, message.confirmed))
         return self._acknowledge(now)
 
     def not_kept(self, sender: str, message: NotKept, now: Milliseconds) -> list[Effect]:
-        """A member's disk refuses."""
+        """Handle a member's report that its disk write failed."""
         if message.stamp != self.stamp:
             return []
         self._acknowledgements.refused(sender, message.reason)
         return self._acknowledge(now)
 
     def own_disk_changed(self, now: Milliseconds) -> list[Effect]:
-        """The persister was told that a write ended, in one way or the other."""
+        """Update the acknowledgements after a local disk write succeeded or failed."""
         self._note_own_disk()
         return self._acknowledge(now)
 
@@ -350,16 +351,16 @@ class Sequencer:
         node, kept = self._settings.node, self._persister.kept
         if self._persister.failure:
             self._acknowledgements.refused(node, self._persister.failure)
-        # What was written under an earlier stamp would not win against what others wrote since: it does not count.
+        # A copy stored under an earlier stamp does not count, because it could lose to later writes elsewhere.
         elif kept is not None and kept.stamp == self._holding.point.stamp:
             self._acknowledgements.kept(node, self._kept_version(kept.version.configuration, kept.confirmed))
 
     def _kept_version(self, version: ConfigurationVersion, confirmed: ConfigurationVersion) -> ConfigurationVersion:
-        """Where configuration may be written, only what is confirmed lasts."""
+        """Return the version to count as stored. If the partition may write, only the confirmed version counts."""
         return confirmed if self._role.config_writes else version
 
     def _acknowledge(self, now: Milliseconds) -> list[Effect]:
-        """Answer the writes whose version is on enough disks, and those for which that became impossible."""
+        """Acknowledge the writes that are on enough disks, and fail those that can no longer reach enough disks."""
         newest = self._holding.version.configuration
         if self._committed == newest and not self._acknowledgements.is_waiting:
             return []
@@ -373,7 +374,7 @@ class Sequencer:
         if self._committed != newest and committed:
             self._committed = newest
             effects.append(Committed(newest))
-        # A member that is away may come back within the client's patience; a disk that refuses is told at once.
+        # An absent member may return before the client times out, but a disk failure is reported immediately.
         if self._acknowledgements.has_refusals and (obstacle := self._acknowledgements.obstacle(self._role, listed)):
             effects += [self._not_kept(pending, obstacle) for pending in self._acknowledgements.take_all()]
         if self._grouping and not self._acknowledgements.is_waiting:
@@ -403,7 +404,7 @@ class Sequencer:
         self._traceless.note(write, [answer])
         return answer
 
-    # members that cannot follow
+    # Members that are out of sync
 
     def need(self, sender: str, message: Need) -> list[Effect]:
         """Send the whole document to a member."""
@@ -412,7 +413,7 @@ class Sequencer:
         effects: list[Effect] = []
         version = self._holding.version
         if message.version.configuration == version.configuration and message.version >= version:
-            # It has status updates that we have not: count past them, so that its version does not go back.
+            # The member has status updates that the DC lacks. Skip ahead, so that its version does not decrease.
             effects = self._count_past(message.version)
         snapshot = Snapshot(
             self.stamp,
@@ -434,10 +435,10 @@ class Sequencer:
 
 
 class _TracelessWrites:
-    """The answers of this term that no document may tell of: refusals, and those to writes that changed nothing.
+    """Caches this term's replies to writes that leave no record in the document: rejections and no-ops.
 
-    A write is sent again while its answer is on the way. Judged anew, it could be carried out after its client has
-    heard that it was not.
+    A write can be resent while its reply is in transit. If it were evaluated again, it could succeed after the client
+    had received a rejection.
     """
 
     def __init__(self) -> None:
@@ -447,11 +448,11 @@ class _TracelessWrites:
         return write in self._by_node.get(write.node, ())
 
     def note(self, write: WriteId, answers: list[Effect]) -> None:
-        """`answers`: none while it waits for the disks."""
+        """Cache the replies to a write. `answers` is empty while the write awaits acknowledgement."""
         self._by_node.setdefault(write.node, {})[write] = answers
 
     def answers_to(self, forward: Forward) -> list[Effect] | None:
-        """Return what it was answered; None where it is not known. Forgets what its node does not wait for any more."""
+        """Return the cached replies to a write, or None. Also discard the entries that its sender no longer needs."""
         known = self._by_node.get(forward.id.node, {})
         while known:
             oldest = next(iter(known))
@@ -462,11 +463,11 @@ class _TracelessWrites:
 
 
 class _Examination(msgspec.Struct, frozen=True):
-    """A write of a large configuration that is examined apart."""
+    """A write that is being applied or validated in the background."""
 
     token: int
     forward: Forward
     base: ConfigurationVersion
-    """The configuration that it was tried on."""
+    """The configuration version that the background work is based on."""
     attributes: Attributes = ()
-    """Those of the document itself at that time, where the write is tried out on a copy."""
+    """The root attributes when the copy was made, if the write is applied to a copy."""

@@ -1,2 +1,1 @@
-"""The document as a tree: the only room that touches lxml. Paths, changes with an undo log, digests, places in a
-file."""
+"""The CIB as an XML tree: paths, edits with undo, digests and source positions. Only this package imports lxml."""

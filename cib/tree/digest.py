@@ -1,6 +1,6 @@
-"""Digests of documents: the one that Pacemaker puts into patches, and ours that names a configuration.
+"""CIB digests: Pacemaker's MD5 digest for patches, and the SHA-256 digest that identifies a configuration version.
 
-Source: Pacemaker's digests version 2 (MD5 over the compact serialisation, some attributes left out).
+Source: Pacemaker's digests version 2 (MD5 over the compact serialisation, with some attributes omitted).
 """
 
 from __future__ import annotations
@@ -14,16 +14,16 @@ from ipc.on_demand import on_demand
 if TYPE_CHECKING:
     import hashlib
 else:
-    hashlib = on_demand("hashlib")  # with OpenSSL, which who only reads a document does not need
+    hashlib = on_demand("hashlib")  # It loads OpenSSL, which read-only tools do not need.
 
 FILTERED = ("crm-debug-origin", "cib-last-written", "update-origin", "update-client", "update-user")
-"""Attributes that tell who wrote and when; two documents that differ only in them count as equal."""
+"""Attributes that record the author and time of a change. Digests ignore them."""
 
 _FILTERED_SET = frozenset(FILTERED)
 _FILTERED_PATTERN = re.compile(b" (?:" + "|".join(FILTERED).encode() + b')="[^"]*"')
 _CONTROL = re.compile(rb"&#(\d+);")
 VOLATILE = frozenset({*FILTERED, "num_updates", "have-quorum", "dc-uuid", "no-quorum-panic", "execution-date"})
-"""Attributes of `cib` that are no part of the configuration: they tell of the moment, or of who wrote."""
+"""Attributes of `cib` that record runtime state or authorship, and are not part of the configuration."""
 
 
 def filtered_digest(root: Element) -> str:
@@ -37,11 +37,10 @@ def on_disk_digest(root: Element) -> str:
 
 
 def configuration_digest(root: Element, content: bytes | None = None) -> str:
-    """Return the digest that names a configuration version in the cluster's history (64 hex digits).
+    """Return the digest that identifies a configuration version in the history (64 hex digits).
 
-    It covers what is kept on disk: the attributes of `cib` that belong to the configuration, in any order, and the
-    `configuration` element. Status, and what only says who wrote when, is left out. `content` is what `canonical`
-    returns of that element, if it is at hand.
+    It covers the non-volatile attributes of `cib`, in any order, and the `configuration` element. Status and authorship
+    are excluded. Pass that element's canonical text as `content` if it is already available.
     """
     digest = hashlib.sha256()
     for name in sorted(root.attrib):
@@ -55,16 +54,16 @@ def configuration_digest(root: Element, content: bytes | None = None) -> str:
 
 
 def canonical(element: Element, data: bytes = b"") -> bytes:
-    """Return the text that digests are made of; `data` is the element in one line, if it is at hand."""
+    """Return an element's canonical text for digests. Pass its serialised form as `data` if it is available."""
     data = data or serialise(element)
     if b"<!--" in data:
-        # A comment may hold text that looks like an attribute; the fast way below would take it for one.
+        # The regular expression below would also match attribute-like text inside comments.
         return _canonical_by_walk(element)
     return _FILTERED_PATTERN.sub(b"", _with_controls(data))
 
 
 def _with_controls(data: bytes) -> bytes:
-    """Control characters in hexadecimal, as Pacemaker writes them."""
+    """Rewrite decimal character references in hexadecimal, as Pacemaker writes them."""
     if b"&#" not in data:
         return data
     return _CONTROL.sub(lambda match: b"&#x%02X;" % int(match.group(1)), data)
