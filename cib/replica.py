@@ -88,7 +88,7 @@ On overflow, a snapshot is requested.
 LATER_MAX = 1024
 """The number of DC messages buffered while a snapshot is parsed. On overflow, a new snapshot is requested."""
 
-_NOT_KNOWN = "whether the change is or will be in force is not known"
+_NOT_KNOWN = "it is not known whether the change was or will be applied. Check the CIB before you retry"
 
 _FromDc = Announce | Update | Snapshot
 
@@ -347,7 +347,7 @@ class Replica:
         This should never happen, because documents with the same version must be identical.
         """
         self._in_step = False
-        effects: list[Effect] = list(self._holding.divergence(f"the DC's patch does not fit it: {error.text}"))
+        effects: list[Effect] = list(self._holding.divergence(f"the DC's patch does not apply: {error.text}"))
         return [*effects, *self._need(), SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
 
     def _need(self) -> list[Effect]:
@@ -357,7 +357,7 @@ class Replica:
         return [] if self._in_step else self._read(message, now)
 
     def _adopt(self, event: Adopt, now: Milliseconds) -> list[Effect]:
-        assert self._sequencer is None, "the winner is chosen before anybody sequences writes"
+        assert self._sequencer is None, "the newest CIB must be adopted before this node sequences writes"
         return self._read(event, now)
 
     # Documents from other nodes
@@ -431,16 +431,18 @@ class Replica:
 
     def _unreadable(self, bringer: Snapshot | Adopt, problem: str, now: Milliseconds) -> list[Effect]:
         if isinstance(bringer, Snapshot):
-            note = Note("error", "cib.snapshot.unreadable", f"the DC's document cannot be read: {problem}")
+            note = Note("error", "cib.snapshot.unreadable", f"cannot parse the CIB received from the DC: {problem}")
             return [note, SetTimer(NEED_TIMER, Milliseconds(now + self._settings.resend_ms))]
-        note = Note("error", "cib.adopt.unreadable", f"the chosen document cannot be read: {problem}")
+        note = Note(
+            "error", "cib.adopt.unreadable", f"cannot parse the newest CIB, received from another node: {problem}"
+        )
         return [note, AdoptionEnded(ok=False)]
 
     # clients
 
     def _client_write(self, write: ClientWrite, now: Milliseconds) -> list[Effect]:
         if self._outbox.is_full:
-            text = "too many writes of this node are waiting, try again later"
+            text = "too many CIB writes are pending on this node, try again later"
             return [WriteDone(write.id, Outcome(self._holding.version, 1, text))]
         first = self._outbox.next_deadline() is None
         forward = self._outbox.add(write, now)
@@ -463,7 +465,7 @@ class Replica:
         outcome = message.outcome
         if outcome.rc and waiting.in_doubt and not waiting.forward.at_once:
             # The earlier DC may have applied the write, and its document may still be chosen.
-            text = f"an earlier DC did not answer, and this one says: {outcome.text}; {_NOT_KNOWN}"
+            text = f"an earlier DC did not answer, and the current DC reports: {outcome.text}; {_NOT_KNOWN}"
             outcome = msgspec.structs.replace(outcome, rc=exit_codes.TIMEOUT, text=text)
         return [WriteDone(waiting.client_id, outcome)]
 
@@ -518,7 +520,7 @@ class Replica:
 
     def _unanswered(self, waiting: Waiting) -> WriteDone:
         seconds = self._settings.deadline_ms // 1000
-        why = f"the DC ({self._role.dc}) did not answer" if self._role.dc else "there is no DC"
+        why = f"the DC ({self._role.dc}) did not answer" if self._role.dc else "no DC was elected"
         text = f"{why} within {seconds} s; {_NOT_KNOWN}"
         return WriteDone(waiting.client_id, Outcome(self._holding.version, exit_codes.TIMEOUT, text))
 
@@ -527,6 +529,6 @@ def _stale(sender: str, message: _FromDc) -> Note:
     return Note(
         "info",
         "cib.stale",
-        f"a {type(message).__name__} of {sender} is from an earlier term and is ignored",
+        f"ignoring a CIB {type(message).__name__} message from {sender}, which predates the last DC election",
         {"sender": sender, "view": message.stamp.view, "round": message.stamp.round},
     )

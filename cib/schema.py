@@ -47,7 +47,9 @@ def validate_root(root: Element, grammars: Grammars | None = None) -> tuple[Repo
     claim = root.get("validate-with")
     line = root.sourceline or 0
     if claim == NONE:
-        text = "validate-with is 'none': mistakes are not found, this is deprecated"
+        text = (
+            "validate-with='none' is deprecated because it disables validation. Set validate-with to a schema version"
+        )
         return (Report("schema.none", "warning", text, "cib", "", line, attribute="validate-with"),)
     if claim is None or claim not in schema_names():
         names = schema_names()
@@ -55,11 +57,13 @@ def validate_root(root: Element, grammars: Grammars | None = None) -> tuple[Repo
         text = f"attribute 'validate-with' {found}, expected {names[0]} to {names[-2]}"
         if claim in _WITHDRAWN:
             text = (
-                f"attribute 'validate-with' is '{claim}', a version that was withdrawn: "
-                f"write {_WITHDRAWN[claim]} in its place"
+                f"attribute 'validate-with' names the withdrawn schema '{claim}'. Replace it with {_WITHDRAWN[claim]}"
             )
         elif claim is None and root.find(".//attributes/nvpair") is not None:
-            text = "this is the CIB of a Heartbeat 2, which nothing later reads: enter it with 'crm configure'"
+            text = (
+                "this CIB is in the Heartbeat 2 format, which is not supported. Recreate the configuration "
+                "with 'crm configure'"
+            )
         return (Report("schema.unknown", "error", text, "cib", "", line, attribute="validate-with"),)
     return conformance(root, claim, grammars) or integrity(root)
 

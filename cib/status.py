@@ -323,7 +323,7 @@ def delete_node_state(node_id: str) -> Request:
 def move_node_state(document: Document, old: str, new: str) -> tuple[Request, ...]:
     """Return requests that move a node's status from the node id `old` to `new`."""
     state = document.find(f"{_node_path(old)}")
-    assert state is not None, "there is a state of this id"
+    assert state is not None, "the node must have a node_state"
     moved = deepcopy(state)
     moved.set("id", new)
     for part in moved.iterchildren("lrm", "transient_attributes"):

@@ -110,7 +110,9 @@ class Store:
         if missing:
             decision = decide(None, None, lambda: (), validator, empty_document, str(directory / DOCUMENT))
             store = cls(directory, used, decision)
-            store._say("error", "cib.disk.failed", f"{missing}; going on from memory. {UNWRITABLE_STATE_WARNING}")
+            store._say(
+                "error", "cib.disk.failed", f"{missing}. The CIB is held only in memory. {UNWRITABLE_STATE_WARNING}"
+            )
             return store
         found, sidecar, archives = used.read(DOCUMENT), used.read(RECORD), _Archives(used)
         record = decode_record(sidecar)
@@ -118,8 +120,10 @@ class Store:
         try:
             entry = journal.newest()
         except msgspec.DecodeError as error:  # The entry is complete, so it may have been acknowledged.
-            text = f"{directory / JOURNAL} has an entry that this version can't read ({error})"
-            raise UnusableError(f"{text}: start the version that wrote it, or remove it and lose its changes") from None
+            text = f"{directory / JOURNAL} has an entry that this version cannot read ({error})"
+            raise UnusableError(
+                f"{text}. Start the version that wrote it, or delete the file and lose the configuration changes in it"
+            ) from None
         behind = unfinished(record, found, entry.number) if entry is not None else None
         if entry is not None and behind is not None:
             # Continue as if the controller had finished writing the files.
@@ -199,7 +203,9 @@ class Store:
 
     def _refused(self, error: OSError) -> None:
         reason = reason_of(error)
-        text = f"{self._source} cannot be written, going on from memory: {reason}. {UNWRITABLE_STATE_WARNING}"
+        text = (
+            f"{self._source} cannot be written, so the CIB is held only in memory: {reason}. {UNWRITABLE_STATE_WARNING}"
+        )
         self._say("error", "cib.disk.failed", text)
         self._identity = None
 
@@ -223,7 +229,9 @@ class Store:
             reason = reason_of(error)
             if isinstance(effect, Persist):
                 return PersistFailed(effect.token, reason)
-            self._say("error", "cib.aside.failed", f"a CIB that lost could not be kept aside: {reason}")
+            self._say(
+                "error", "cib.aside.failed", f"cannot save this node's diverged CIB as a conflicting copy: {reason}"
+            )
             return None
 
     def _carry_out(self, effect: StoreEffect, journal: bool) -> Persisted | None:
@@ -248,7 +256,7 @@ class Store:
         try:
             return [self._files.read(f"kept-{number}.json") for number in reversed(_numbers(self._files, _KEPT))]
         except OSError as error:
-            raise CibError(f"what was kept aside cannot be read: {reason_of(error)}") from error
+            raise CibError(f"cannot read the conflicting copies of the CIB: {reason_of(error)}") from error
 
     def read_kept(self, name: str) -> bytes | None:
         """Return the content of a conflicting copy, given its name from `divergences`."""
@@ -272,7 +280,7 @@ class Store:
             self._journal.close()
             if not self._is_refusing:
                 self._is_refusing = True
-                text = f"{self._source} cannot be written, {JOURNAL} has what is missing in it: {reason_of(error)}"
+                text = f"{self._source} cannot be written: {reason_of(error)}. The latest changes are safe in {JOURNAL}"
                 self._say("error", "cib.disk.failed", text)
             return False
         return True
@@ -358,8 +366,9 @@ class Store:
         self._identity = None
         kept = self._files.directory / name
         text = (
-            f"{self._source} was changed while the cluster is running: that is not taken over but kept as {kept}; "
-            f"`crm configure load replace {kept}` or `cibadmin --replace --xml-file {kept}` brings it into force"
+            f"{self._source} was changed while the cluster is running. The edit was not applied and is "
+            f"saved as {kept}. To apply it, run `crm configure load replace {kept}` or `cibadmin "
+            f"--replace --xml-file {kept}`"
         )
         self._say("warning", "cib.edited.running", text, kept=name)
 
@@ -404,7 +413,7 @@ def _prepared(files: Files) -> str:
     except OSError as error:
         if files.directory.exists():
             raise
-        return f"the directory {files.directory} is missing and cannot be made: {reason_of(error)}"
+        return f"the directory {files.directory} is missing and cannot be created: {reason_of(error)}"
     return ""
 
 

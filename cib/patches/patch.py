@@ -138,7 +138,7 @@ def read_fragment(xml: bytes) -> Element:
             assert parent is not None
             parent.remove(node)
             return node
-    raise PatchError("a created comment is not readable")
+    raise PatchError("the patch creates a comment that cannot be parsed")
 
 
 def _last_name(path: str) -> str:
@@ -148,7 +148,7 @@ def _last_name(path: str) -> str:
 
 def _read_diff(diff: Element) -> Patch:
     if diff.tag != "diff":
-        raise InvalidRequestError(f"a patch is a <diff> element, this is <{diff.tag!s}>")
+        raise InvalidRequestError(f"a patch must be a <diff> element, not <{diff.tag!s}>")
     if diff.get("format", "1") != "2":
         raise InvalidRequestError(f"patch format '{diff.get('format', '1')}' is not supported, expected format 2")
     version = diff.find("version")
@@ -177,7 +177,7 @@ def _read_change(change: Element) -> Change:
     if operation == "create":
         for child in change:
             return Create(path, position, serialise(child))
-        raise PatchError(f"patch: create at {path} carries no element")
+        raise PatchError(f"patch: the create operation at {path} contains no element")
     if operation == "modify":
         return _read_modify(change, path)
     if operation == "delete":
@@ -192,7 +192,7 @@ def _read_position(change: Element) -> int:
     try:
         return int(text) if text is not None else -1
     except ValueError as error:
-        raise PatchError(f"patch: position '{text}' is no number") from error
+        raise PatchError(f"patch: position '{text}' is not a number") from error
 
 
 def _read_modify(change: Element, path: str) -> Modify:

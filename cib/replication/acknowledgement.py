@@ -86,8 +86,11 @@ class Acknowledgements:
         if enough(able, role, listed):
             return ""
         needed, among = _lacking(able, role, listed)
-        missing = [f"{node} ({self._refused.get(node, 'it is not in this partition')})" for node in among - able]
-        return f"{needed} of {', '.join(sorted(among))} must keep it, and these can't: {', '.join(sorted(missing))}"
+        missing = [f"{node} ({self._refused.get(node, 'not in this partition')})" for node in among - able]
+        return (
+            f"{needed} of the nodes {', '.join(sorted(among))} must store the change, but these cannot: "
+            f"{', '.join(sorted(missing))}"
+        )
 
     def take_kept(self, role: RoleChanged, listed: Collection[str]) -> list[Pending]:
         """Remove and return the changes that can be acknowledged, oldest first."""
@@ -154,4 +157,7 @@ def vote_change_problem(before: Collection[str], after: Collection[str], votes: 
     changed = sorted((new - in_force) | ((in_force & old) - new))
     if len(changed) <= 1:
         return ""
-    return f"votes change one node at a time, this changes {', '.join(changed)}"
+    return (
+        f"votes change one node at a time, but this change affects {', '.join(changed)}. Add or remove the "
+        "nodes in separate steps"
+    )

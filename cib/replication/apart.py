@@ -102,7 +102,7 @@ ApartResult = Examined | TriedOut | DocumentRead
 
 def read_document(data: bytes) -> ConfigurationParts:
     """Parse another node's document and precompute its digest, text and validity. Raise `ParseError` if malformed."""
-    return _looked_at(Document.from_bytes(data, "the document of another node"))
+    return _looked_at(Document.from_bytes(data, "the CIB received from another node"))
 
 
 def _looked_at(document: Document, *, is_valid: bool = False) -> ConfigurationParts:

@@ -42,7 +42,7 @@ class ExamineApart(CibError):
     """Raised when the result of a write is too large to validate inline (see `cib.replication.apart`)."""
 
     def __init__(self) -> None:
-        super().__init__("the configuration is large")
+        super().__init__("the configuration must be validated in the background because of its size")
 
 
 class Batch:
@@ -165,8 +165,15 @@ class Batch:
         if forward.force:
             return
         if not self._role.config_writes:
-            why = "the partition has no quorum" if not self._role.quorate else "nodes are absent that may know better"
-            raise NoQuorumError(f"the configuration may not be changed: {why} (--force does it all the same)")
+            why = (
+                "the partition has no quorum"
+                if not self._role.quorate
+                else ("absent nodes may have a newer configuration")
+            )
+            raise NoQuorumError(
+                f"cannot change the configuration: {why}. Bring the missing nodes online, or use --force at "
+                "the risk of losing the change when they return"
+            )
         if obstacle := self._obstacle():
             raise NotKeptError(f"the configuration was not changed: {obstacle}", self._source)
         if problem := vote_change_problem(self._voters, listed, self._role.votes):
@@ -203,8 +210,8 @@ def _with_the_moment(wanted: dict[str, str], copied: dict[str, str], present: di
 
 def _too_large(size: int, limit: int) -> CibError:
     return InvalidRequestError(
-        f"the configuration would have {size} bytes, at most {limit} are taken "
-        f"({CONFIGURATION_VARIABLE} in the daemons' environment changes that)"
+        f"the configuration would have {size} bytes, which exceeds the limit of {limit}. To raise the "
+        f"limit, set {CONFIGURATION_VARIABLE} in the daemons' environment on all nodes"
     )
 
 

@@ -44,7 +44,7 @@ class Holding:
     """A replica's document, history and write ledger, which are always updated together."""
 
     def __init__(self, parts: ConfigurationParts, point: HistoryPoint, validator: Validator | None) -> None:
-        assert point.version == parts.document.version, "a history belongs to its document"
+        assert point.version == parts.document.version, "the history's version must match the document's"
         self.parts = parts
         self.point = point
         self.ledger = WriteLedger()
@@ -82,7 +82,7 @@ class Holding:
         apply_patch(document, update.patch)
         if update.configuration_digest and self.parts.digest() != update.configuration_digest:
             document.undo_to(mark)
-            raise PatchError("the patch leads to a configuration with another digest than the one that it names")
+            raise PatchError("the digest of the patched configuration does not match the DC's digest")
         document.forget_journal()
         self.advance(update.settled, update.configuration_digest, members, forced=update.forced)
 
@@ -146,7 +146,7 @@ class Holding:
         document = parts.document
         how = relation(self.point, point)
         if how in (Relation.PARTED, Relation.AHEAD):
-            reason = f"the cluster goes on from version {point.version}, which does not contain this node's changes"
+            reason = f"the cluster continues from version {point.version}, which does not contain this node's changes"
             effects += self.divergence(reason)
         if settled is not None:
             self.ledger.replace(settled)
@@ -166,7 +166,8 @@ class Holding:
         note = Note(
             "warning",
             "cib.diverged",
-            f"this node's CIB {self.version} is kept aside: {reason}; 'crm cib divergences' lists it here",
+            f"this node's CIB {self.version} is saved as a conflicting copy: {reason}. To list the saved "
+            "copies, run 'crm cib divergences' on this node",
             {"version": str(self.version), "digest": self.point.digest},
         )
         return [Diverged(self.document.to_bytes(), self.point, reason), note]

@@ -59,7 +59,7 @@ class Persister:
         self._patches.insert(0, None)
         new = reason != self.failure
         self.failure = reason
-        text = f"the CIB cannot be written to disk, going on from memory: {reason}. {UNWRITABLE_STATE_WARNING}"
+        text = f"the CIB cannot be written to disk and is held only in memory: {reason}. {UNWRITABLE_STATE_WARNING}"
         note = Note("error", "cib.disk.failed", text)
         return [*([note] if new else []), SetTimer(RETRY_TIMER, Milliseconds(now + self._retry_ms))]
 

@@ -140,7 +140,11 @@ class Sequencer:
         if self._holding.ledger.is_over(forward.id) or forward.id in self._queue or self._examines(forward.id):
             return []
         if len(self._queue) >= QUEUE_MAX:
-            return [self._refuse(forward.id, InvalidRequestError("too many writes are waiting, try again later"))]
+            return [
+                self._refuse(
+                    forward.id, InvalidRequestError("too many CIB writes are pending on the DC, try again later")
+                )
+            ]
         if not forward.at_once:
             try:
                 size = sum(len(request.xml) for request in forward.requests)
@@ -386,7 +390,7 @@ class Sequencer:
 
     def _not_kept(self, pending: Pending, obstacle: str) -> Effect:
         version = pending.settled.version
-        text = f"version {version} is in force but is not kept, a crash may lose it: {obstacle}"
+        text = f"version {version} was applied but is not on enough disks, so a crash may lose it: {obstacle}"
         return self._refuse(pending.settled.id, NotKeptError(text, version))
 
     def _decide(self, settled: Settled, *, kept_on: int) -> SendTo:
