@@ -1,34 +1,35 @@
-"""The controller of a node. All of them keep the CIB alike, and one, the DC, has the cluster do its work.
+"""The cluster controller. Every node runs one to replicate the CIB, and the elected DC also directs the cluster.
 
-`controller.Controller` is the core: events in, effects out. It has two owners: `local_member`, which is always there,
-and `dc_term`, for as long as this node is DC. Both are made of parts, each of which can be built alone. Each puts what
-it asks for into an outbox (`outbox`), and the controller gives that to the part or the process that does it.
+`controller.Controller` is the core, which receives events and returns effects. It consists of `local_member`, which
+always exists, and `dc_term`, which exists while this node is DC. Both are made of components that can be tested alone.
+A component puts its effects into an `outbox`, and the controller passes them to another component or to the I/O shell.
 
-    what happened                   who deals with it
-    a view came, a node left        local_member, member.membership, then dc.register
-    a DC is to be chosen            member.election; member.accepted_dc says whom this node obeys
-    the DC's orders, their results  member.local_executor, then dc.results
-    something is to be done         dc.execution, dc.fencing_orders
-    a remote machine answers or not member.connections, then dc.remote
-    a tool asks                     serving.requests; for what only the DC can do, dc.tool_requests
-    a private attribute changes     serving.private_requests, dc.private_changes, member.private_attributes
-    the CIB changed                 local_replica
-    a drill's command has died      dc.drill_watch, by what drill_mark says
-    this node is to stop            leaving, member.shutdown
-    the DC's term begins or ends    dc_term
-    a timer fired                   timers says whose it is
+Where events are handled:
 
-Its rooms, lower ones first:
+- Membership change: `crmd.local_member`, `crmd.member.membership`, then `crmd.dc.register`
+- DC election: `crmd.member.election`, `crmd.member.accepted_dc`
+- Start or end of a DC's term: `crmd.dc_term`
+- Actions of a transition: `crmd.dc.execution`, `crmd.dc.fencing_orders`
+- Action requests and their results: `crmd.member.local_executor`, then `crmd.dc.results`
+- Remote node connections: `crmd.member.connections`, then `crmd.dc.remote`
+- Client requests: `crmd.serving.requests`, and `crmd.dc.tool_requests` if they need the DC
+- Private attributes: `crmd.serving.private_requests`, `crmd.dc.private_changes`, `crmd.member.private_attributes`
+- CIB changes: `crmd.local_replica`
+- Abandoned live drills: `crmd.dc.drill_watch`
+- Node shutdown: `crmd.leaving`, `crmd.member.shutdown`
+- Timers: `crmd.timers`
 
-    alerts          telling programs what happens
-    incidents       what went wrong, and how long services were away
-    recorded        what it reads from the CIB and writes there
-    remote_access   clients on other machines
-    member          this node as one of the cluster's
-    dc              what the DC does
-    classic         ha.cf and haresources taken over
-    serving         tools on this node
-    daemon          the process around the core
+Subpackages, lowest layer first:
 
-`messages` is what tools ask and `client` how; `peer_messages` is what controllers tell each other.
+- `crmd.alerts`: runs alert agents
+- `crmd.incidents`: records failures and downtime
+- `crmd.recorded`: reads and writes the controller's records in the CIB
+- `crmd.remote_access`: remote administration over TLS
+- `crmd.member`: the components that run on every member
+- `crmd.dc`: the components that run only on the DC
+- `crmd.classic`: imports ha.cf and haresources
+- `crmd.serving`: the client API server
+- `crmd.daemon`: the I/O shell
+
+`messages` and `client` define the client API. `peer_messages` defines the protocol between controllers.
 """

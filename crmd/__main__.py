@@ -1,4 +1,4 @@
-"""`python -m crmd`: the controller of a node; with an option, a look at its configuration instead."""
+"""Entry point of `python -m crmd`, which runs the controller or checks the node's configuration."""
 
 import argparse
 import sys
@@ -11,7 +11,7 @@ from ipc.directories import NodeDirectories
 
 
 def main(arguments: list[str]) -> int:
-    """Run the daemon until it is stopped, or do what the option says; return the exit code."""
+    """Run the daemon, or the check that an option selects, and return the exit code."""
     parser = argparse.ArgumentParser(prog="crmd", description="The controller of a cluster node.")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--check", action="store_true", help="tell what is wrong with cib.xml, ha.cf and haresources")

@@ -1,4 +1,7 @@
-"""Sentences for people: what the configuration risks, and what is waited for (a pure function)."""
+"""Builds the status notices that warn about a risky configuration or explain why the cluster is waiting.
+
+Released tools recognise notices by the phrases "no quorum" and "Fencing is off", so those must stay.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ def sentences(
     waiting: tuple[str, ...],
     from_policy_engine: Notices,
 ) -> Notices:
-    """What `crm_mon` and the log tell beside the state, the most urgent first."""
+    """Return the notices that `crm_mon` and the log show, most urgent first."""
     votes = len(voters)
     notices = dict(from_policy_engine)
 

@@ -1,4 +1,4 @@
-"""Who asks the controller for something, and by which door: for the log and the history, never for rights (pure)."""
+"""Describes the origin of a client request for the log and the history. It is never used for authorisation."""
 
 from __future__ import annotations
 
@@ -14,21 +14,21 @@ _NO_PART_OF_A_NAME = re.compile(r"[^\w.+@:-]")
 
 @dataclass(frozen=True, slots=True)
 class Asker:
-    """A program that somebody runs."""
+    """The program and user that sent a request."""
 
     user: str
-    """The account that connected; for another machine the one that logged in."""
+    """The account that connected locally or logged in remotely."""
     uid: int
     program: str = UNKNOWN_PROGRAM
     pid: int = 0
-    """0: on another machine."""
+    """The client's process ID, or 0 for a remote client."""
     address: str = ""
-    """Of that machine."""
+    """The network address of a remote client."""
     acts_for: str = ""
-    """Whose rights hold, where the account asked for those of another user."""
+    """The user whose permissions apply, if the account asked to act as another user."""
 
     def told(self, node: str) -> str:
-        """One phrase for people, `stonith_admin.1234 (root on node1)`: the program as Pacemaker names it, then who."""
+        """Return a description of the client, such as `stonith_admin.1234 (root on node1)`."""
         program = f"{self.program}.{self.pid}" if self.pid else self.program
         user = f"{self.user} for {self.acts_for}" if self.acts_for else self.user
         where = f"from {self.address or 'another machine'} by way of" if not self.pid else "on"
@@ -36,7 +36,7 @@ class Asker:
 
     @property
     def fields(self) -> dict[str, str | int | bool]:
-        """The same for programs that read the log."""
+        """The client's identity as structured log fields."""
         told: dict[str, str | int | bool] = {"user": self.user, "door": LOCAL if self.pid else REMOTE}
         if self.pid:
             told |= {"uid": self.uid, "pid": self.pid}
@@ -48,12 +48,12 @@ class Asker:
 
 
 def program_name(text: str) -> str:
-    """What a program calls itself, as one word for the log and for the CIB."""
+    """Sanitise a client's program name into a single word that is safe for the log and the CIB."""
     return _NO_PART_OF_A_NAME.sub("_", text[:NAME_MAX]) or UNKNOWN_PROGRAM
 
 
 def one_line(text: str, longest: int = 200) -> str:
-    """Text of somebody else's for the log and for XML: what does not print is written as an escape."""
+    """Truncate untrusted text and escape its unprintable characters, for use in the log and in XML."""
     shown = "".join(
         letter if letter.isprintable() else letter.encode("unicode_escape", "backslashreplace").decode()
         for letter in text[:longest]

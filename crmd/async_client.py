@@ -1,4 +1,4 @@
-"""The client for programs with an event loop: live views."""
+"""An asyncio client that subscribes to CIB and cluster state changes, for live displays."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from ipc.directories import NodeDirectories
 
 
 class AsyncClient:
-    """The watch of `Client` for programs with an event loop (live views)."""
+    """Provides `Client.watch` for asyncio programs."""
 
     def __init__(self, directories: NodeDirectories | None = None, user: str = "") -> None:
         self._directories = directories or NodeDirectories.from_environment()
         self._user = user
 
     async def watch(self) -> AsyncIterator[WatchEvent]:
-        """As Client.watch. Raises NotConnected at the start or when the controller goes away."""
+        """Yield changes like `Client.watch`. Raise `NotConnected` if the connection fails or closes."""
         try:
             connection = await unix.connect(self._directories.crmd_socket)
         except OSError as error:

@@ -1,12 +1,12 @@
-"""Telling programs of the administrator what happens in the cluster.
+"""Runs the administrator's alert agents when cluster events occur.
 
-    events          what can be told, in the words of Pacemaker's alerts
-    watching        which of it happened on this node, from what the controller hears and does
-    configuration   who is to be told of what
-    environment     what a program finds in its environment
-    dispatcher      has them run, in a process beside the controller; says what was left out
-    worker          that process
-    running         runs one program, and ends it with all that it started
+- `crmd.alerts.events`: the alert events, with Pacemaker's names and values
+- `crmd.alerts.watching`: derives alert events from the controller's events and effects
+- `crmd.alerts.configuration`: the configured agents, recipients and filters
+- `crmd.alerts.environment`: an agent's environment variables
+- `crmd.alerts.dispatcher`: queues agent runs for the worker process
+- `crmd.alerts.worker`: the worker process
+- `crmd.alerts.running`: runs one agent with a timeout
 
-Nothing here decides about the cluster, and the controller waits for none of it.
+Alerts never influence the cluster, and the controller never waits for them.
 """

@@ -1,4 +1,4 @@
-"""The alerts of the configuration: which program is run for whom, and of what it is told.
+"""Reads the configured alert agents, their recipients and their event filters from the CIB.
 
 Source: Pacemaker Explained, "Alerts".
 """
@@ -25,35 +25,35 @@ _UNLESS_SELECTED = frozenset(KINDS) - {"attribute", *OWN_KINDS}
 
 
 class AlertTarget(msgspec.Struct, frozen=True):
-    """One program for one recipient."""
+    """An alert agent together with one of its recipients."""
 
     id: str
     path: str
     recipient: str
-    """Empty where none is configured: then it is run once, for nobody."""
+    """Empty if the alert has no recipient, in which case the agent runs once per event."""
     timeout_ms: int
     timestamp_format: str
     variables: dict[str, str]
-    """Instance attributes, which it finds under their own names."""
+    """Instance attributes, which are passed to the agent as environment variables."""
     kinds: frozenset[Kind]
     attributes: frozenset[str]
-    """Names of the attributes that it is told of; empty: of all."""
+    """The node attributes whose changes trigger the alert. An empty set selects all attributes."""
 
     def wants(self, event: AlertEvent) -> bool:
-        """Whether it is told of this."""
+        """Return whether the alert's filters select `event`."""
         named = event.kind != "attribute" or not self.attributes or event.values["attribute_name"] in self.attributes
         return named and event.kind in self.kinds
 
 
 def alerts(document: Document) -> tuple[AlertTarget, ...]:
-    """Return what is to be run, in document order. What is not enabled is left out."""
+    """Return the enabled alert targets in document order."""
     section = document.section("alerts")
     return () if section is None else tuple(each for alert in section.iterchildren("alert") for each in _alerts(alert))
 
 
 def _alerts(alert: Element) -> list[AlertTarget]:
     if not _is_enabled(alert):
-        return []  # whatever its recipients say
+        return []  # A recipient cannot override a disabled alert.
     recipients = list(alert.iterchildren("recipient"))
     if not recipients:
         return [_alert(alert, [alert], "")]

@@ -1,4 +1,4 @@
-"""Has alerts run beside the controller, which waits for none of them."""
+"""Sends alerts to a worker process, so that the controller never waits for an alert agent."""
 
 from __future__ import annotations
 
@@ -29,34 +29,34 @@ from ipc.units import WallSeconds
 from lrmd.agent_environment import base_environment
 
 MAX_OPEN = 200
-"""Runs that are not over yet, those that wait included; what comes while there are so many is left out."""
+"""The maximum number of queued and running alerts. Further alerts are dropped."""
 LINE_MAX = 1 << 20
-"""Of the worker's answers."""
+"""The maximum length of a reply line from the worker, in bytes."""
 
 
 class Alerts:
-    """Looks at what the controller does, and tells it to whom the configuration names."""
+    """Observes the controller and queues an agent run for each alert that selects an event."""
 
     def __init__(
         self, node: str, directories: NodeDirectories, note: Callable[[Note], None], command: Sequence[str] = ()
     ) -> None:
-        """`command` starts another process than ours, for tests."""
+        """Create the dispatcher. Tests can pass `command` to replace the worker process."""
         self._watch = AlertWatch(node)
         self._note = note
         self._counted = CountedNotes(note)
         self._command = list(command) or child_command("crmd.alerts.worker")
         self._environment = base_environment(os.environ, directories, directories.run / "commands")
         self._alerts: tuple[AlertTarget, ...] | None = None
-        """None: the configuration has to be read."""
+        """The configured alerts, or None until the configuration has been read."""
         self._sequence = 0
         self._open: set[int] = set()
         self._waiting: asyncio.Queue[AlertRun | None] = asyncio.Queue()
-        """None: only have the process ready, so that it is not started in the middle of a recovery."""
+        """Queued agent runs. None only starts the worker, so that it need not be started during a recovery."""
         self._writer: asyncio.StreamWriter | None = None
         self._listening: asyncio.Task[None] | None = None
 
     def saw(self, event: Event, effects: Sequence[Effect], document: Document, *, is_dc: bool) -> None:
-        """The controller dealt with an event. What is to be told is told after it has done what came of it."""
+        """Queue the alerts for an event that the controller handled. They are sent after its effects are performed."""
         if self._alerts is None or any(_may_configure(effect) for effect in effects):
             self._alerts = alerts(document)
             if self._alerts and self._writer is None:
@@ -70,7 +70,7 @@ class Alerts:
         return any("health" in alert.kinds for alert in self._alerts or ())
 
     def tell(self, events: list[AlertEvent]) -> None:
-        """Tell what has just happened."""
+        """Timestamp the events and queue them for the alerts that select them."""
         if events and self._alerts:
             asyncio.get_running_loop().call_soon(self._tell, events, self._alerts, datetime.now().astimezone())
 
@@ -91,7 +91,7 @@ class Alerts:
         self._waiting.put_nowait(AlertRun(self._sequence, alert.id, alert.path, alert.timeout_ms, environment))
 
     async def run(self) -> None:
-        """Give the process what is to be run, until cancelled; then it has the rest, and ends when that is done."""
+        """Send queued alerts to the worker until cancelled. The worker then finishes the remaining alerts and exits."""
         try:
             while True:
                 await self._give(await self._waiting.get())
@@ -126,7 +126,7 @@ class Alerts:
         return writer
 
     def _worker(self) -> tuple[subprocess.Popen[bytes], socket.socket]:
-        # No child of asyncio's: those are killed when the loop ends, and this one has to finish what it is at.
+        # asyncio would kill its own child when the loop ends, but the worker must finish its alerts.
         ours, theirs = socket.socketpair()
         with theirs, rotation_waits():
             return subprocess.Popen(self._command, stdin=theirs.fileno(), start_new_session=True), ours

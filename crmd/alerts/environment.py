@@ -1,6 +1,6 @@
-"""What an alert's program finds in its environment.
+"""Builds the environment variables of an alert agent.
 
-Source: Pacemaker Explained, "Alerts"; the names of the older interface are still set beside the present ones.
+Source: Pacemaker Explained, "Alerts". The legacy `CRM_notify_*` names are set as well as `CRM_alert_*`.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ _MICROSECONDS_DIGITS = 6
 
 
 def variables(alert: AlertTarget, event: AlertEvent, sequence: int, at: datetime) -> dict[str, str]:
-    """All variables of one run. `sequence` grows with each on this node; `at` has a time zone."""
+    """Return the variables for one agent run. `sequence` counts this node's alerts, and `at` must have a time zone."""
     told = {
         "kind": event.kind,
         "version": VERSION,
@@ -29,12 +29,12 @@ def variables(alert: AlertTarget, event: AlertEvent, sequence: int, at: datetime
         "timestamp_usec": f"{at.microsecond:06}",
         **event.values,
     }
-    # The user's own come last, as with Pacemaker: an agent can be given another value than the cluster's.
+    # As in Pacemaker, the user's instance attributes override the cluster's values.
     return {f"{prefix}{name}": value for prefix in PREFIXES for name, value in told.items()} | alert.variables
 
 
 def timestamp(pattern: str, at: datetime) -> str:
-    """A time in a format of date(1): `%3N` is the first three digits of the fraction of a second."""
+    """Format a time like date(1), where `%3N` gives the first three digits of the fractional second."""
 
     def fraction(found: re.Match[str]) -> str:
         if found[0] == "%%":

@@ -1,6 +1,6 @@
-"""What alerts tell. Names and values are those of Pacemaker, so that its agents work unchanged.
+"""Alert events. They use Pacemaker's names and values, so that its alert agents work unchanged.
 
-Source: Pacemaker Explained, "Alerts"; what Pacemaker 2.1 puts there where the book leaves it open.
+Source: Pacemaker Explained, "Alerts". Undocumented values follow the behaviour of Pacemaker 2.1.
 """
 
 from __future__ import annotations
@@ -18,36 +18,38 @@ from stonith.messages import FenceRecord
 Kind = Literal["node", "fencing", "resource", "attribute", "service", "health"]
 KINDS: tuple[Kind, ...] = get_args(Kind)
 OWN_KINDS: dict[Kind, str] = {"service": "services", "health": "health"}
-"""Kinds that Pacemaker lacks, each with the meta attribute that asks for it (true, only). They have no `select`: the
-grammar is Pacemaker's, and its agents are not told what they do not know."""
+"""The alert kinds that Pacemaker lacks, each with the meta attribute that enables it ("true" or "only").
+
+Pacemaker's schema has no `select` element for them. They are off by default because its agents do not expect them.
+"""
 FENCING_FAILED = -201
-"""`rc` of a fencing that failed: Pacemaker's number for an error without one of its own."""
+"""The `rc` value for a failed fencing operation, which is Pacemaker's generic error code."""
 
 
 class AlertEvent(msgspec.Struct, frozen=True):
-    """Something that happened. `values` by the names of the variables, without their prefix."""
+    """An event to report to alert agents. The keys of `values` are variable names without the `CRM_alert_` prefix."""
 
     kind: Kind
     values: dict[str, str]
 
 
 def node_event(node: str, node_id: str, state: Literal["member", "lost"]) -> AlertEvent:
-    """A node came or is gone."""
+    """Return the alert event for a node that joined or left the cluster."""
     return AlertEvent("node", {"node": node, "nodeid": node_id, "desc": state})
 
 
 def pause_event(node: str, node_id: str, text: str) -> AlertEvent:
-    """A node stood still for nearly as long as it takes to be lost."""
+    """Return the alert event for a node that stalled almost long enough to be declared lost."""
     return AlertEvent("node", {"node": node, "nodeid": node_id, "desc": f"nearly lost: {text}"})
 
 
 def drill_event(node: str, node_id: str, text: str) -> AlertEvent:
-    """The nightly drill has found an answer worse than before."""
+    """Return the alert event for a new risk that the nightly drill found."""
     return AlertEvent("node", {"node": node, "nodeid": node_id, "task": "drill", "desc": f"a risk: {text}"})
 
 
 def fencing_event(record: FenceRecord) -> AlertEvent:
-    """A fencing ended."""
+    """Return the alert event for a finished fencing operation."""
     good = record.state.succeeded
     outcome = "OK" if good else f"Error ({record.reason})" if record.reason else "Error"
     text = (
@@ -59,12 +61,14 @@ def fencing_event(record: FenceRecord) -> AlertEvent:
 
 
 def fencing_check_event(node: str, text: str) -> AlertEvent:
-    """A fencing device would fail if `node` had to be fenced now."""
+    """Return the alert event for a fence device that currently cannot fence `node`."""
     return AlertEvent("fencing", {"node": node, "task": "monitor", "desc": text, "rc": str(FENCING_FAILED)})
 
 
 def resource_event(node: str, result: Finished) -> AlertEvent | None:
-    """An operation ended; None for what nobody is told: a probe that found what was expected, meta-data."""
+    """Return the alert event for a finished operation, or None for meta-data and for probes with the expected
+    result.
+    """
     operation, code = result.operation, int(result.exit_code)
     expected = _expected(operation.transition_key)
     if operation.action == "meta-data":
@@ -90,13 +94,13 @@ def resource_event(node: str, result: Finished) -> AlertEvent | None:
 
 
 def attribute_event(node: str, node_id: str, name: str, value: str) -> AlertEvent:
-    """A transient attribute of a node has another value; an empty one where it was deleted."""
+    """Return the alert event for a changed transient attribute. `value` is empty if the attribute was deleted."""
     values = {"node": node, "nodeid": node_id, "attribute_name": name, "attribute_value": value}
     return AlertEvent("attribute", values)
 
 
 def service_event(service: Service, state: str) -> AlertEvent:
-    """A service is in another state, in the document of this version. Pacemaker has no such kind."""
+    """Return the alert event for a service's change of state. `state` is the CIB version that shows the change."""
     values = {
         "service": service.name,
         "service_state": service.state,
@@ -109,7 +113,7 @@ def service_event(service: Service, state: str) -> AlertEvent:
 
 
 def example_event(kind: Kind, node: str) -> AlertEvent:
-    """Of each kind something that alarms nobody who reads it."""
+    """Return a harmless event of the given kind, for testing an alert agent."""
     values: dict[Kind, dict[str, str]] = {
         "node": {"nodeid": node, "desc": "member"},
         "fencing": {"task": "on", "rc": "0", "desc": f"Operation on of {node}: a test of this alert, nothing was done"},
@@ -130,6 +134,6 @@ def example_event(kind: Kind, node: str) -> AlertEvent:
 
 
 def _expected(transition_key: str) -> int:
-    """The exit code that the transition expects; 0 for an operation that none ordered."""
+    """Return the exit code that a transition key expects, or 0 if the operation was not part of a transition."""
     parts = transition_key.split(":")
     return int(parts[2]) if len(parts) == 4 and is_number(parts[2]) else 0

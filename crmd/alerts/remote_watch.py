@@ -1,4 +1,7 @@
-"""When remote, guest and bundle nodes come and go. No view has them, so each member reads it from the status."""
+"""Detects when remote, guest and bundle nodes join or leave.
+
+These nodes are not part of the cluster membership, so each member reads their state from the CIB's status section.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ _HISTORY = re.compile(r"/lrm_resource\[@id='([^']*)'\]")
 
 
 class RemoteNews(NamedTuple):
-    """`left`: in good order. `why`: of a loss."""
+    """A remote node's arrival, loss or clean departure ("left"). `why` is the reason for a loss."""
 
     node: str
     what: Literal["came", "lost", "left"]
@@ -28,16 +31,16 @@ class RemoteNews(NamedTuple):
 
 
 class RemoteWatch:
-    """Knows which of them were told to be there."""
+    """Tracks which remote nodes have been reported as online, and reports changes."""
 
     def __init__(self) -> None:
         self._names: frozenset[str] | None = None
-        """Those of the configuration; None: no document was seen yet."""
+        """The configured remote nodes, or None before the first CIB has been seen."""
         self._there: dict[str, int] = {}
-        """Each with the life of its machine."""
+        """The generation of each online remote node."""
 
     def news(self, effects: Iterable[Effect], document: Document) -> Iterator[RemoteNews]:
-        """What these effects tell; `document` is the one after them. Of a whole new document nothing is told."""
+        """Yield the remote node changes in `effects`, which resulted in `document`. Replacing the CIB yields none."""
         if self._names is None:
             self._begin(document)
         for effect in effects:
@@ -55,7 +58,7 @@ class RemoteWatch:
         self._there = {each.name: each.life for each in remote_states(document) if each.in_ccm}
 
     def _may_tell(self, patch: Patch) -> bool:
-        """Most patches are about other resources or attributes, which their paths say at little cost."""
+        """Return whether a patch may affect a remote node. Checking only its paths rules out most patches cheaply."""
         for change in patch.changes:
             if change.path.startswith("/cib/status") and "/transient_attributes" not in change.path:
                 history = _HISTORY.search(change.path)
@@ -85,7 +88,10 @@ class RemoteWatch:
             yield RemoteNews(name, "came")
 
     def _of_connection(self, result: OperationRecorded, state: RemoteStateView) -> Iterator[RemoteNews]:
-        """Its state stays as it is until it is fenced: that nobody reaches it is said by a result alone."""
+        """Yield the change that a connection resource's result implies.
+
+        The node state of an unreachable node does not change until it is fenced, so only this result reveals the loss.
+        """
         name = state.name
         if result.has_failed and result.rc == OcfExit.GENERIC and name in self._there:
             del self._there[name]

@@ -1,4 +1,4 @@
-"""Running the program of one alert: without root's rights, for a bounded time, and ended with all that it started."""
+"""Runs one alert agent as an unprivileged user. On a timeout, the agent and all its descendants are killed."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ import msgspec
 from ocf.program_output import until_its_end
 
 USERS = ("hacluster", "nobody")
-"""Whose rights it has where we are root: those of the first one that the machine knows."""
+"""If this process is root, agents run as the first of these users that exists."""
 OUTPUT_BYTES = 4096
-"""What is kept of what it says: the end."""
+"""The number of bytes kept from the end of an agent's output."""
 MARK = "PACEKEEPER_ALERT"
-"""A variable by which all that one run has started is known, wherever it went."""
+"""The environment variable that identifies all descendants of an agent, even those that left its process group."""
 LIFE = f"{os.urandom(8).hex()}-"
-"""How the value of that variable begins: in a container another process may have the number of this one."""
+"""A random prefix for the value of `MARK`. A process ID would not be unique across containers."""
 _SHELL = "/bin/sh"
 _ROUNDS = 5
 
 
 class AlertRun(msgspec.Struct, frozen=True):
-    """One program to be run."""
+    """A request to run an alert agent once."""
 
     sequence: int
     alert: str
@@ -38,18 +38,18 @@ class AlertRun(msgspec.Struct, frozen=True):
 
 
 class AlertEnded(msgspec.Struct, frozen=True):
-    """How it ended."""
+    """The result of running an alert agent."""
 
     sequence: int
     alert: str
     problem: str
-    """Empty: with exit code 0."""
+    """The reason why the agent failed, or empty if it exited with status 0."""
     output: str
     took_ms: int
 
 
 def user() -> str:
-    """Whose rights alerts have; empty: those of this process, which are not root's."""
+    """Return the user that alert agents run as, or an empty string to keep the user of this process."""
     if os.geteuid() != 0:
         return ""
     for name in USERS:
@@ -60,7 +60,7 @@ def user() -> str:
 
 
 def run(wanted: AlertRun) -> AlertEnded:
-    """Run it and wait for its end."""
+    """Run an alert agent and wait for its result."""
     begun = time.monotonic()
     output, problem = b"", ""
     environment = {**wanted.environment, MARK: f"{LIFE}{wanted.sequence}-"}
@@ -70,7 +70,7 @@ def run(wanted: AlertRun) -> AlertEnded:
                 (output,) = until_its_end(process, b"", wanted.timeout_ms / 1000, OUTPUT_BYTES)
             except subprocess.TimeoutExpired:
                 with suppress(PermissionError):
-                    os.killpg(process.pid, signal.SIGKILL)  # also one that has written over its environment
+                    os.killpg(process.pid, signal.SIGKILL)  # Also kills processes that cleared their environment.
                 end_all(environment[MARK])
                 problem = f"it did not end within {wanted.timeout_ms} ms and was killed"
         if not problem and process.returncode:
@@ -106,9 +106,9 @@ def _begin(command: list[str], environment: dict[str, str]) -> subprocess.Popen[
 
 
 def end_all(mark: str = LIFE) -> None:
-    """Kill what was started under a mark, or all that this process has run, wherever it went."""
+    """Kill all processes whose `MARK` variable starts with `mark`, by default those of all this worker's agents."""
     entry = f"{MARK}={mark}".encode()
-    for _ in range(_ROUNDS):  # one that is found may have started another before it died
+    for _ in range(_ROUNDS):  # A process may fork just before it is killed.
         found = False
         for process in _marked(entry):
             with suppress(ProcessLookupError):
@@ -120,7 +120,7 @@ def end_all(mark: str = LIFE) -> None:
 
 
 def _marked(entry: bytes) -> Iterator[int]:
-    """A descriptor of each process whose environment has this: by its number another one could be meant."""
+    """Yield a pidfd for each process with a matching environment entry. Unlike a PID, a pidfd cannot be reused."""
     for name in os.listdir("/proc"):
         if not name.isdecimal():
             continue

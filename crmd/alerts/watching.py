@@ -1,10 +1,12 @@
-"""What happened that can be told, from what the controller hears and does. Each event is told where Pacemaker does it:
+"""Derives alert events from the controller's events and effects.
 
-node        by every node that sees it come or go; a node that starts tells nothing of those that it finds;
-            so of remote, guest and bundle nodes; a long pause by the node that made it
-fencing     by every node, when it is over
-resource    by the node whose executor ran the operation; of a remote node by the member that is connected to it
-attribute   by the DC, which writes it
+Each kind of alert is sent by the same nodes as in Pacemaker:
+
+- node: every member that sees a node join or leave, including remote, guest and bundle nodes. A starting node does not
+  report the existing members. A long pause is reported by the node that paused.
+- fencing: every member, when the operation finishes.
+- resource: the node that ran the operation or, for a remote node, the member that is connected to it.
+- attribute: the DC, which writes the attribute.
 """
 
 from __future__ import annotations
@@ -25,29 +27,30 @@ from lrmd.messages import Finished
 from stonith.messages import FenceRecord
 
 RESULTS_KNOWN = 1000
-"""An executor reports a result again until it is in the CIB, which it is soon."""
+"""The number of results remembered to detect duplicates. An executor repeats a result until it is in the CIB."""
 
 
 class AlertWatch:
-    """Knows what was told, so that nothing is told twice."""
+    """Detects alert events on one node and suppresses duplicates."""
 
     def __init__(self, node: str) -> None:
         self._node = node
         self._members: frozenset[Member] | None = None
-        """None: this controller has seen no view yet."""
+        """The members of the last view, or None before the first view."""
         self._since = 0
-        """Since when this controller has known its node to be in a view, in wall clock seconds; 0: it is in none."""
+        """The Unix time since which this node has been a member, or 0 while it is not."""
         self._fencing: set[str] = set()
-        """Keys of records that are not over."""
+        """The keys of unfinished fencing operations."""
         self._results: dict[tuple[str, str, ResultKey], None] = {}
         self._remotes = RemoteWatch()
 
     def see(
         self, event: Event, effects: Sequence[Effect], document: Document, wall: WallSeconds, *, attributes: bool
     ) -> list[AlertEvent]:
-        """What is to be told of one event and of what the controller made of it; `document` is the one after it.
+        """Return the alert events for a controller event and its effects, which resulted in `document`.
 
-        `attributes`: whether changes of attributes are told here, which costs a look at each patch.
+        Attribute changes are included only if `attributes` is set, because finding them requires classifying every
+        patch.
         """
         told: list[AlertEvent] = []
         match event:
@@ -77,7 +80,7 @@ class AlertWatch:
         self._since = self._since or wall
         if before is None:
             return
-        # A node that was restarted faster than anybody noticed is another member: it is told as gone and come.
+        # A node that restarted unnoticed is a new member, so it is reported as both lost and joined.
         for member in sorted(before - now):
             yield node_event(member.name, node_id(document, member.name), "lost")
         for member in sorted(now - before):
@@ -98,7 +101,7 @@ class AlertWatch:
         if not record.state.is_over:
             self._fencing.add(record.key)
             return
-        # A node that comes is given the whole history; what was over by then others have told.
+        # A joining node receives the whole fencing history. Other nodes have already reported the older operations.
         if record.key in self._fencing or (self._since and record.completed_at >= self._since):
             yield fencing_event(record)
         self._fencing.discard(record.key)

@@ -1,7 +1,7 @@
-"""The process that runs alerts for the controller, a few at a time, so that neither waits for the other.
+"""The worker process that runs alert agents for the controller, several at a time.
 
-It gets a line for each through its standard input, which is a socket, and answers there. When the controller ends, what
-was begun and what waits is still run, for a while: a node's last words are worth telling.
+Requests and replies are lines on standard input, which is a socket. After the controller exits, the worker continues
+with queued and running alerts for a limited time, so that a node's final events are still reported.
 """
 
 from __future__ import annotations
@@ -21,15 +21,15 @@ from ipc.ordinary import become_ordinary
 from ipc.output import follow_rotation
 
 AT_ONCE = 10
-"""Programs that run at the same time."""
+"""The maximum number of agents that run concurrently."""
 LAST_S = 30.0
-"""How long this process outlives the controller, if alerts take that long."""
+"""The maximum time to continue running alerts after the controller has exited."""
 NICENESS = 5
-"""Recovery goes first where processors are short."""
+"""Gives recovery priority over alerts when CPU time is scarce."""
 
 
 def give_up() -> None:
-    """End with all that still runs, after a while."""
+    """Wait for the grace period, then kill the remaining agents and exit."""
     time.sleep(LAST_S)
     end_all()
     os._exit(1)
@@ -38,7 +38,7 @@ def give_up() -> None:
 def serve(
     connection: socket.socket, perform: Callable[[AlertRun], AlertEnded] = run, last: Callable[[], None] = give_up
 ) -> None:
-    """Run what comes until the other side is gone and all is done; `last` begins when the other side is gone."""
+    """Run alerts until the connection closes and all have finished. `last` starts in a thread when it closes."""
     decoder = msgspec.json.Decoder(AlertRun)
     sending = threading.Lock()
 

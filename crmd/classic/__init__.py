@@ -1,1 +1,1 @@
-"""The classic files ha.cf and haresources as the first content of an empty CIB."""
+"""Imports classic Heartbeat's ha.cf and haresources files into an empty CIB."""

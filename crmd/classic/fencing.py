@@ -1,9 +1,10 @@
-"""`stonith` and `stonith_host` lines of ha.cf as stonith resources.
+"""Converts the `stonith` and `stonith_host` lines of ha.cf into fencing resources.
 
-TYPE is a fence agent (fence_ipmilan) or a plugin of the classic stack. Where a fence agent does a plugin's work now, it
-takes the plugin's place; the others go on being run by the classic command `stonith`. Parameters are `name=value`
-words; the positional ones of plugins get the names in the tables. Any other type is refused, as by the classic program:
-a cluster with a device that nobody can run would never recover anything.
+The device type is a fence agent, such as fence_ipmilan, or a classic STONITH plugin. A plugin is replaced by the
+equivalent fence agent if there is one, and otherwise runs through the classic `stonith` command. Parameters have the
+form `name=value`, or are positional and take their names from the tables below.
+
+Unknown types are rejected, as in classic Heartbeat, because a cluster with an unusable device could never fail over.
 """
 
 import re
@@ -21,7 +22,7 @@ _CLASSIC: dict[str, tuple[str, tuple[str, ...]]] = {
     "ipmilan": ("fence_ipmilan", ("pcmk_host_list", "ip", "ipport", "auth", "privlvl", "username", "password")),
     "wti_nps": ("fence_wti", ("ip", "password")),
 }
-"""Classic plugin: the agent that does its work, and the names of its positional parameters."""
+"""Maps a classic plugin to the fence agent that replaces it and the names of its positional parameters."""
 _PLUGINS: dict[str, tuple[str, ...]] = {
     "apcsmart": ("ttydev", "hostlist"),
     "bladehpi": ("entity_root",),
@@ -49,20 +50,20 @@ _PLUGINS: dict[str, tuple[str, ...]] = {
     "ssh": ("hostlist",),
     "wti_mpc": ("ipaddr", "port", "community", "mib-version"),
 }
-"""The other plugins that fence, with the names of their positional parameters.
+"""The positional parameters of the plugins that no fence agent replaces.
 
-Source: what `stonith -t PLUGIN -n` prints. More parameters, and plugins that are not named here, take name=value.
+Source: the output of `stonith -t PLUGIN -n`. Other parameters and other plugins require name=value.
 """
 
 _TAKES_THE_REST = ("hostlist", "serial_to_targets")
-"""Lists: at the end they are all the words that are left."""
+"""List parameters, which consume all remaining words if they come last."""
 _AGENT = re.compile(r"fence_[A-Za-z0-9_.-]{1,64}|external/[A-Za-z0-9_-][A-Za-z0-9_.-]{0,63}")
 _PARAMETER = re.compile(r"[A-Za-z_][\w-]*")
 _OPERATIONS = (PlannedOperation("start", "60s"), PlannedOperation("monitor", "60s", "60s"))
 
 
 class FencingProblem(ValueError):
-    """A line that can't become a device; `value` is the wrong word, never one that may be a secret."""
+    """An invalid `stonith` or `stonith_host` line. `value` is the offending word, unless that could be a secret."""
 
     def __init__(self, text: str, value: str, expected: str) -> None:
         super().__init__(text)
@@ -71,7 +72,7 @@ class FencingProblem(ValueError):
 
 
 class FoundDevice(msgspec.Struct, frozen=True):
-    """A device without its final id, and the only node that reaches it (empty: every node)."""
+    """A converted fence device that has no ID yet. `only_from` names the only node that can use it, if restricted."""
 
     base: str
     primitive: PlannedPrimitive
@@ -79,9 +80,9 @@ class FoundDevice(msgspec.Struct, frozen=True):
 
 
 def convert_line(words: tuple[str, ...], files: Mapping[str, str]) -> FoundDevice:
-    """Turn `stonith TYPE FILE` or `stonith_host HOST TYPE PARAMETER…` into a device.
+    """Convert `stonith TYPE FILE` or `stonith_host HOST TYPE PARAMETER…` into a device, or raise `FencingProblem`.
 
-    `files` has the text of the parameter files that could be read. Raises FencingProblem.
+    `files` holds the contents of the readable parameter files.
     """
     directive, rest = words[0], words[1:]
     if directive == "stonith":
@@ -134,5 +135,5 @@ def _device(directive: str, kind: str, words: list[str], only_from: str) -> Foun
 
 
 def only_on(device: PlannedPrimitive, node: str) -> OnlyOn:
-    """The constraint for a device that only one node reaches."""
+    """Return the constraint that restricts a fence device to one node."""
     return OnlyOn(f"{device.id}_only_from_{re.sub(r'[^A-Za-z0-9]+', '_', node)}", device.id, node)

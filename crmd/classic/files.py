@@ -1,4 +1,4 @@
-"""The classic files of this node, read from disk for the import: scripts, parameter files, and settings of ha.cf."""
+"""Reads the files that the haresources import needs: ha.cf, resource scripts and fencing parameter files."""
 
 import os
 import platform
@@ -21,11 +21,11 @@ from lrmd.classes.systemd import SystemdClass
 
 INIT_DIRECTORIES = (Path("/etc/init.d"),)
 INIT_VARIABLE = "PACEKEEPER_LSB_DIRS"
-"""More directories with init scripts, separated by colons; they go before the usual ones."""
+"""The variable that lists additional init script directories, separated by colons. They are searched first."""
 _FILE_BYTES_MAX = 64 * 1024
 _SCRIPT_BYTES = 256 * 1024
 _STATUS = re.compile(rb"status|monitor|\$\{?[@*]|(?:init\.d/|\b(?:service|systemctl|exec)\b).*\$")
-"""In a line of a script that knows `status`, or hands its words on."""
+"""Matches a script line that handles the `status` action or passes the arguments to another program."""
 _READ_HA_CF = """
 import sys
 from pathlib import Path
@@ -42,13 +42,13 @@ sys.stdout.buffer.write(msgspec.json.encode(result.config.for_import()))
 
 
 class HaCfUnusable(ValueError):
-    """ha.cf has errors; the message has one line for each."""
+    """Raised if ha.cf is invalid. The message has one line per error."""
 
 
 def read_ha_cf_apart(config: Path, node: str = "") -> ForImport:
-    """What ha.cf has for the import. Raises HaCfUnusable.
+    """Return the ha.cf settings that the import needs, or raise `HaCfUnusable`.
 
-    It is read by a process of the messaging layer's own parser: the controller knows heartbeat only by its messages.
+    The parser runs in a subprocess because the controller may import only the message types of `heartbeat`.
     """
     command = [sys.executable, *(["-I"] if sys.flags.isolated else []), "-c", _READ_HA_CF]
     done = subprocess.run(
@@ -61,15 +61,15 @@ def read_ha_cf_apart(config: Path, node: str = "") -> ForImport:
 
 
 def has_lines(config: Path, nodes: tuple[str, ...]) -> bool:
-    """Whether there is a haresources with anything in it, be it wrong."""
+    """Return whether haresources exists and has any resource lines, valid or not."""
     result = read_haresources(config / "haresources", nodes)
     return bool(result.lines or has_errors(result.problems))
 
 
 def read_plan(config: Path, ha_cf: ForImport) -> ImportPlan | None:
-    """What the files of `config` become; None where there is no haresources or nothing in it.
+    """Return the import plan for the files in `config`, or None if haresources is missing or empty.
 
-    Raises ImportRefused with every error of haresources and of ha.cf's stonith lines.
+    Raise `ImportRefused` with all errors in haresources and in the stonith lines of ha.cf.
     """
     path = config / "haresources"
     result = read_haresources(path, ha_cf.nodes)
@@ -90,21 +90,22 @@ def read_plan(config: Path, ha_cf: ForImport) -> ImportPlan | None:
 
 
 def finder_of(config: Path) -> FindScript:
-    """What finds the services that haresources names, on this node."""
+    """Return a function that locates a script or systemd unit on this node by name."""
     return script_finder(config / "resource.d", init_directories(), SystemdClass({}, os.environ).has)
 
 
 def status_reader_of(config: Path) -> KnowsStatus:
-    """What tells whether one of these services can say that it runs."""
+    """Return a function that checks whether a service on this node supports the `status` action."""
     by_text = status_reader((config / "resource.d", *init_directories()))
     scripts = HeartbeatClass({}, os.environ, config)
     return lambda name: by_text(name) or scripts.has_own_unit(name)
 
 
 def status_reader(directories: tuple[Path, ...]) -> KnowsStatus:
-    """A function that looks into the first script of a name in these directories. Nothing is run.
+    """Return a function that checks a script's text for the `status` action, without running the script.
 
-    A script that hands its action on to another one, or that can't be read, is taken to know it.
+    The first match in `directories` is used. A script that is unreadable or delegates its actions is assumed to support
+    it.
     """
 
     def knows_status(name: str) -> bool:
@@ -120,18 +121,18 @@ def status_reader(directories: tuple[Path, ...]) -> KnowsStatus:
 
 
 def init_directories() -> tuple[Path, ...]:
-    """Where init scripts are looked for."""
+    """Return the directories to search for init scripts."""
     extra = tuple(Path(part) for part in os.environ.get(INIT_VARIABLE, "").split(":") if part)
     return extra + INIT_DIRECTORIES
 
 
 def can_fence_with(agent: str) -> bool:
-    """Whether a fence agent, or a plugin of the classic stack, is on this node."""
+    """Return whether a fence agent or classic STONITH plugin is installed on this node."""
     return any(each.type == agent for each in StonithClass({}, os.environ).find())
 
 
 def parameter_files(lines: tuple[StonithLine, ...]) -> dict[str, str]:
-    """Text of the files that `stonith` lines name, of those that can be read."""
+    """Return the contents of the readable parameter files that `stonith` lines refer to."""
     found: dict[str, str] = {}
     for words in (stonith.words for stonith in lines):
         if words[0] != "stonith" or len(words) != 3:
@@ -140,5 +141,5 @@ def parameter_files(lines: tuple[StonithLine, ...]) -> dict[str, str]:
             with Path(words[2]).open("rb") as file:
                 found[words[2]] = file.read(_FILE_BYTES_MAX).decode(errors="replace")
         except OSError:
-            continue  # the import says that it can't be read
+            continue  # The import reports the unreadable file.
     return found

@@ -1,4 +1,4 @@
-"""When the classic files are imported: once, by the first DC of a cluster whose CIB has never had any content."""
+"""Imports haresources once, on the first DC of a cluster that has never been configured."""
 
 import asyncio
 from collections.abc import Callable
@@ -15,20 +15,20 @@ from ipc.directories import NodeDirectories
 from ipc.note import Note
 
 IMPORT_CLIENT = 0
-"""The client number of the daemon itself; connections are numbered from 1."""
+"""The internal client number of the import. Real connections are numbered from 1."""
 MAX_ATTEMPTS = 5
-"""A change that is refused as often as this is refused for a lasting reason."""
+"""The import gives up after this many rejected writes."""
 
 
 def is_untouched(document: Document) -> bool:
-    """Whether nobody has configured anything yet: no resource, and no mark of an import."""
+    """Return whether the CIB has neither resources nor the marker of an earlier import."""
     section = document.section("resources")
     has_resources = section is not None and next(section.iterdescendants("primitive"), None) is not None
     return not has_resources and MARK not in cluster_options(document).values
 
 
 class FirstImport:
-    """Watches for the moment to import; `ask` sends the change the way that every client's goes."""
+    """Decides when to import haresources, and submits the result through `ask` as an ordinary client request."""
 
     def __init__(
         self,
@@ -38,7 +38,7 @@ class FirstImport:
         ask: Callable[[ApplyCib], None],
         note: Callable[[Note], None],
     ) -> None:
-        """`nodes` are those that have a vote, `node` is this one."""
+        """Create the importer for the local `node`. `nodes` lists the cluster's voters."""
         self._config = directories.config
         self._node = node
         self._nodes = nodes
@@ -48,16 +48,19 @@ class FirstImport:
         self._attempts = 0
 
     def is_due(self, state: ClusterState, document: Document) -> bool:
-        """Whether this is the moment: this node is the DC of an untouched cluster. It is said once, then `run`."""
+        """Return True, once, when this node is the quorate DC of an unconfigured cluster.
+
+        The caller then calls `run`.
+        """
         if self._over or not state.quorate or state.dc != state.node:
             return False
         self._over = True
         return is_untouched(document)
 
     async def run(self, now: Callable[[], tuple[ClusterState, Document]]) -> None:
-        """Read the files, which takes a while, and ask for the change if it is still this node's to make.
+        """Read the files in a thread, then submit the import if it is still due.
 
-        The change is forced: a node that started alone may run resources, and without the import it has none.
+        The write is forced, because a node that started alone may run resources and would otherwise have none.
         """
         try:
             plan = await asyncio.to_thread(self._read)
@@ -78,7 +81,7 @@ class FirstImport:
         return read_plan(self._config, replace(read_ha_cf_apart(self._config, self._node), nodes=self._nodes))
 
     def answered(self, reply: ClientReply) -> None:
-        """How the change ended."""
+        """Log the result of the import's CIB write, and allow another attempt if it failed."""
         match reply:
             case CibApplied():
                 text = "haresources was imported into the CIB, which counts from now on"

@@ -1,8 +1,7 @@
-"""haresources, the classic file that says which resources a node prefers to run, read into typed lines.
+"""Parses and validates classic Heartbeat's haresources file, reporting all problems together.
 
-Each logical line is a group: the node that it prefers, then resources in the order in which they start. What becomes
-of the groups in the CIB is the import's business; this module reads, checks and tells all problems together.
-Source of the grammar: the sample file and ResourceManager of Heartbeat 3.0.
+Each logical line defines a group: its preferred node, followed by its resources in start order. The grammar follows the
+sample file and the ResourceManager script of Heartbeat 3.0.
 """
 
 import ipaddress
@@ -33,7 +32,7 @@ CLASSIC_FORMS: dict[str, tuple[int, int, str]] = {
     "drbddisk": (0, 1, "drbddisk[::RESOURCE]"),
     "portblock": (3, 3, "portblock::tcp|udp::PORTS::block|unblock"),
 }
-"""Scripts that came with the classic program: fewest and most arguments, and how they are written."""
+"""The minimum and maximum argument count and the usage of each script that classic Heartbeat shipped."""
 
 ACTIONS = ("start", "stop", "status", "restart", "monitor")
 _OURSELVES = "heartbeat"
@@ -47,25 +46,25 @@ _ANNOTATION = re.compile(r"-{5,}.*$")
 
 @dataclass(frozen=True, slots=True)
 class ServiceAddress:
-    """An address that moves with the group; `IPaddr` is implied where no script is named."""
+    """A virtual IP address in haresources. A bare address implies the `IPaddr` script."""
 
     line: int
     text: str
-    """As it stands in the file."""
+    """The resource as written in the file."""
     script: str
     """IPaddr or IPaddr2."""
     address: str
     prefix: int | None = None
-    """Length of the network part; None: that of the route to the address."""
+    """The prefix length, or None to use the prefix of the route to the address."""
     device: str | None = None
     label: str | None = None
-    """What stands behind a colon after the device, as in eth0:web."""
+    """The interface label, such as "web" in eth0:web."""
     broadcast: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Script:
-    """A script of resource.d or init.d, with the words between its name and the action."""
+    """A resource.d or init.d script, with the arguments that precede the action."""
 
     line: int
     text: str
@@ -87,14 +86,14 @@ class ResourceLine:
 
 @dataclass(frozen=True, slots=True)
 class HaresourcesResult:
-    """What reading gave: lines when there is no error among the problems."""
+    """The result of parsing haresources. `lines` is empty if any problem is an error."""
 
     lines: tuple[ResourceLine, ...]
     problems: tuple[Problem, ...]
 
 
 def read_haresources(path: Path, nodes: tuple[str, ...] = ()) -> HaresourcesResult:
-    """Read the file; one that does not exist has no lines, as in a cluster that is configured with crm."""
+    """Read and parse haresources. A missing file is treated as empty."""
     try:
         with path.open("rb") as file:
             data = file.read(FILE_BYTES_MAX + 1)
@@ -108,7 +107,7 @@ def read_haresources(path: Path, nodes: tuple[str, ...] = ()) -> HaresourcesResu
 
 
 def parse_haresources(data: bytes, path: Path, nodes: tuple[str, ...] = ()) -> HaresourcesResult:
-    """Parse the content. With `nodes`, the names in front of the lines must be among them."""
+    """Parse the contents of haresources. If `nodes` is given, each line must start with one of those names."""
     parser = _Parser(path, nodes)
     if len(data) > FILE_BYTES_MAX:
         parser.report("error", 0, "the file is too long", expected=f"at most {FILE_BYTES_MAX} bytes")
@@ -119,7 +118,7 @@ def parse_haresources(data: bytes, path: Path, nodes: tuple[str, ...] = ()) -> H
 
 
 class BadResource(ValueError):
-    """A resource's words are wrong; `expected` says what would be right."""
+    """An invalid resource specification. `expected` describes the correct form."""
 
     def __init__(self, text: str, value: str, expected: str) -> None:
         super().__init__(f"{text}: {value!r}; expected {expected}")
@@ -135,15 +134,15 @@ class _Parser:
     problems: list[Problem] = field(default_factory=list)
     lines: list[ResourceLine] = field(default_factory=list)
     first: dict[str, int] = field(default_factory=dict)
-    """What may be there once only (an address, a mounted directory) -> its line."""
+    """The line that first uses each address, mount point or script, for detecting duplicates."""
     disks: dict[str, tuple[int, int]] = field(default_factory=dict)
-    """Device of a mount -> the group (by its line) and the line where it stands first."""
+    """For each mounted device, the starting line of the first group that uses it and the line of that mount."""
 
     def report(self, severity: Severity, line: int, text: str, value: str = "", expected: str = "") -> None:
         self.problems.append(Problem(severity, self.path, line, text, value, expected))
 
     def text(self, text: str) -> None:
-        """Join continued lines; each word keeps the number of the line that it stands in."""
+        """Parse the text, joining continuation lines. Each word keeps its original line number."""
         words: list[tuple[int, str]] = []
         continued = 0
         for number, line in enumerate(lines_of(text), start=1):
@@ -216,7 +215,9 @@ class _Parser:
         return True
 
     def _check_once(self, resource: Resource, group: int) -> None:
-        """The same address, mount or disk in two groups would be active in two places by configuration."""
+        """Reject an address, mount point or disk that appears in two groups, because it could be active on
+        two nodes.
+        """
         where = resource.line
         match resource:
             case ServiceAddress(address=address):
@@ -243,7 +244,7 @@ class _Parser:
 
 
 def parse_resource(word: str, line: int) -> Resource:
-    """Read one resource: an address, or a script with arguments behind `::`. Raises BadResource."""
+    """Parse an address, or a script with `::`-separated arguments. Raise `BadResource` if it is invalid."""
     if _is_address(word.partition("/")[0]):
         return _service_address(word, "IPaddr", word, line)
     if _is_ipv6(word.partition("/")[0]):
@@ -278,7 +279,7 @@ def parse_resource(word: str, line: int) -> Resource:
 
 def _service_address(word: str, script: str, spec: str, line: int) -> ServiceAddress:
     address, *parts = spec.split("/")
-    rest = [part for part in parts[:-1] if part] + parts[-1:]  # the classic script passes over doubled slashes
+    rest = [part for part in parts[:-1] if part] + parts[-1:]  # The classic script ignores doubled slashes.
     if not _is_address(address):
         raise BadResource(f"{script}: not an IPv4 address", address, ADDRESS_FORM)
     prefix = _prefix(rest.pop(0)) if rest and (rest[0] == parts[0] or rest[0].isdigit()) else None
@@ -297,7 +298,7 @@ def _service_address(word: str, script: str, spec: str, line: int) -> ServiceAdd
 
 
 def _check_address(text: str, prefix: int | None, broadcast: str | None) -> None:
-    """Refuse what no service can be reached at."""
+    """Reject an address that cannot be a virtual IP, and a broadcast address outside its subnet."""
     address = ipaddress.IPv4Address(text)
     if address.is_multicast or address.is_unspecified or address.is_reserved:
         raise BadResource("not an address of a host", text, "an address that clients can connect to")
@@ -311,7 +312,7 @@ def _check_address(text: str, prefix: int | None, broadcast: str | None) -> None
 
 
 def _address6(word: str, line: int) -> Script:
-    """An IPv6 address is one argument, although it may have the separator in it."""
+    """Parse an IPv6addr resource. The address is a single argument even if it contains `::`."""
     spec = word.partition("::")[2]
     address, *rest = spec.split("/")
     if not _is_ipv6(address):
@@ -324,12 +325,12 @@ def _address6(word: str, line: int) -> Script:
 
 
 def _is_disk(device: str) -> bool:
-    """Whether it is a disk, whose file system breaks when two nodes mount it."""
+    """Return whether `device` is a block device, whose file system is corrupted if two nodes mount it."""
     return device.startswith(("/dev/", "LABEL=", "UUID=", "-L", "-U"))
 
 
 def _prefix(part: str) -> int:
-    """The length of the network part, from a number or from a netmask such as 255.255.0.0."""
+    """Parse a prefix length, given as a number or as a netmask such as 255.255.0.0."""
     if part.isascii() and part.isdigit() and len(part) <= 2 and 1 <= int(part) <= 32:
         return int(part)
     try:

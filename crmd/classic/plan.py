@@ -1,4 +1,4 @@
-"""What the classic files become: resources, groups, constraints and options, as values and as CIB XML."""
+"""The import plan: the resources, constraints and options derived from haresources, and their CIB XML."""
 
 import html
 
@@ -6,7 +6,7 @@ import msgspec
 
 
 class PlannedOperation(msgspec.Struct, frozen=True):
-    """An `op` of a primitive; times as the CIB has them."""
+    """An operation of a planned primitive. Durations use the CIB's notation."""
 
     name: str
     timeout: str
@@ -25,19 +25,19 @@ class PlannedPrimitive(msgspec.Struct, frozen=True):
 
     @property
     def agent(self) -> str:
-        """The agent as people write it: ocf:heartbeat:IPaddr2."""
+        """The full agent name, such as ocf:heartbeat:IPaddr2."""
         return ":".join(part for part in (self.standard, self.provider, self.type) if part)
 
 
 class PlannedGroup(msgspec.Struct, frozen=True):
-    """The resources of one line, in the order in which they start."""
+    """A group with the resources of one haresources line, in start order."""
 
     id: str
     members: tuple[PlannedPrimitive, ...]
 
 
 class PlannedPreference(msgspec.Struct, frozen=True):
-    """`resource` runs on `node` where it can."""
+    """A location constraint that makes `resource` prefer `node`."""
 
     id: str
     resource: str
@@ -46,7 +46,7 @@ class PlannedPreference(msgspec.Struct, frozen=True):
 
 
 class OnlyOn(msgspec.Struct, frozen=True):
-    """`resource` can only be used from `node`."""
+    """A location constraint that bans `resource` from all nodes except `node`."""
 
     id: str
     resource: str
@@ -54,7 +54,7 @@ class OnlyOn(msgspec.Struct, frozen=True):
 
 
 class ImportPlan(msgspec.Struct, frozen=True):
-    """Everything that the classic files say, ready to be written into an empty CIB."""
+    """The configuration derived from ha.cf and haresources, ready to be written to an empty CIB."""
 
     nodes: tuple[str, ...]
     groups: tuple[PlannedGroup, ...]
@@ -66,7 +66,7 @@ class ImportPlan(msgspec.Struct, frozen=True):
 
 
 def configuration_xml(plan: ImportPlan) -> bytes:
-    """The plan as a `configuration` element with the sections that it fills."""
+    """Serialise the plan as a CIB `configuration` element."""
     nodes = "".join(f'<node id="{number}" uname={_quoted(name)}/>' for number, name in enumerate(plan.nodes, start=1))
     options = _pairs("cib-bootstrap-options", plan.properties)
     defaults = _pairs("rsc-options", (("resource-stickiness", plan.stickiness),))
@@ -129,6 +129,6 @@ def _pairs(prefix: str, pairs: tuple[tuple[str, str], ...]) -> str:
 
 
 def _quoted(text: str) -> str:
-    """`text` as an attribute's value; white space other than a blank would be lost in parsing."""
+    """Quote `text` as an XML attribute value. Tabs and newlines are escaped so that they survive parsing."""
     escaped = html.escape(text, quote=True)
     return '"' + escaped.replace("\n", "&#10;").replace("\r", "&#13;").replace("\t", "&#9;") + '"'

@@ -1,4 +1,4 @@
-"""One resource of a haresources line as a primitive: an address, a filesystem, or a script with its arguments."""
+"""Converts a haresources address, file system or script into a primitive resource."""
 
 import re
 from collections.abc import Callable
@@ -12,17 +12,19 @@ from crmd.classic.plan import PlannedOperation, PlannedPrimitive
 
 ScriptPlace = Literal["resource.d", "init.d", "systemd"]
 FindScript = Callable[[str], ScriptPlace | None]
-"""Where a service of this name is on this node: the first place that has it; None: nowhere."""
+"""A function that returns where a named service is first found on this node, or None."""
 
 KnowsStatus = Callable[[str], bool]
-"""Whether the script of this name can say that it runs."""
+"""A function that returns whether a named script supports the `status` action."""
 
 OURS = "pacekeeper"
-"""Provider of the agents for addresses and filesystems: ours, which are always there and take milliseconds. Their
-parameters are those of the ocf:heartbeat agents, so that a configuration can name those instead."""
+"""The provider used for addresses and file systems, whose agents are fast and always installed.
+
+They take the same parameters as the ocf:heartbeat agents, so users can switch to those.
+"""
 
 _DELAY_DEFAULT_S = 30
-"""What ocf:heartbeat:Delay waits where it is not told how long."""
+"""The default delay of ocf:heartbeat:Delay."""
 
 _OCF_SHIMS: dict[str, tuple[str, ...]] = {
     "apache": ("configfile",),
@@ -35,12 +37,14 @@ _OCF_SHIMS: dict[str, tuple[str, ...]] = {
     "db2": ("instance",),
     "portblock": ("protocol", "portno", "action"),
 }
-"""Scripts that the classic resource.d had as doors to OCF agents, with the agents' parameters for their arguments.
-The one argument of SendArp holds both of its parameters."""
+"""Classic resource.d scripts that wrapped OCF agents, with the agent parameter for each argument.
+
+The single argument of SendArp holds both of its parameters.
+"""
 
 
 class ClassicPrimitive(msgspec.Struct, frozen=True):
-    """A primitive without its final id, and what should be told about it."""
+    """A converted primitive that has no unique ID yet, with an optional warning for the user."""
 
     base: str
     """A readable id, not yet made unique."""
@@ -61,7 +65,8 @@ def convert(resource: Resource, find: FindScript, knows_status: KnowsStatus = la
     found = _script(resource.name, resource.arguments, find)
     if found.primitive.standard not in ("heartbeat", "lsb") or found.warning or knows_status(resource.name):
         return found
-    # The classic program asked before it took a group, and never again: a monitor would start it over and over.
+    # Classic Heartbeat checked the status only before acquiring a group. A recurring monitor would restart this
+    # resource endlessly.
     operations = tuple(each for each in found.primitive.operations if each.name != "monitor")
     warning = f"the script '{resource.name}' knows no 'status': it is started once with its group, and not monitored"
     return ClassicPrimitive(found.base, msgspec.structs.replace(found.primitive, operations=operations), warning)
@@ -79,7 +84,7 @@ def _address(address: ServiceAddress) -> ClassicPrimitive:
 
 
 def _address6(text: str) -> ClassicPrimitive:
-    """`address[/bits[/interface]]`, as the classic IPv6addr takes it."""
+    """Convert the `address[/bits[/interface]]` argument of the classic IPv6addr script."""
     address, *rest = text.split("/")
     parameters = (("ip", address), *zip(("cidr_netmask", "nic"), rest, strict=False))
     return _ipaddr2(parameters)
@@ -109,9 +114,9 @@ def _filesystem(arguments: tuple[str, ...]) -> ClassicPrimitive:
 
 
 def _delay(arguments: tuple[str, ...]) -> ClassicPrimitive:
-    """The OCF agent also where the classic script is there: that one can't say that a monitor need not wait.
+    """Convert a Delay resource to the OCF agent, even if the classic script is installed.
 
-    The agent waits 30 s in each monitor unless it is told otherwise, which was of no matter as long as nobody asked.
+    By default every monitor sleeps for 30 s, and the classic script has no way to set `mondelay=0`.
     """
     parameters = (*zip(_OCF_SHIMS["Delay"], arguments, strict=False), ("mondelay", "0"))
     longest = max((int(word) for word in arguments), default=_DELAY_DEFAULT_S)
@@ -146,18 +151,18 @@ def _script(name: str, arguments: tuple[str, ...], find: FindScript) -> ClassicP
     if place in (None, "systemd"):
         warning = f"there is no script '{name}' in resource.d or init.d of this node; it can't be started here"
     if arguments:
-        # An init script gets no arguments, but the classic resource manager passed them on to any script.
+        # The lsb class passes no arguments, but classic Heartbeat passed them to any script.
         return ClassicPrimitive(base, PlannedPrimitive("", "heartbeat", "", name, positional, operations), warning)
     return ClassicPrimitive(base, PlannedPrimitive("", "lsb", "", name, (), operations), warning)
 
 
 def _word(text: str) -> str:
-    """`text` as part of an id: letters, digits and underscores."""
+    """Reduce `text` to letters, digits and underscores, for use in an ID."""
     return re.sub(r"[^A-Za-z0-9]+", "_", text).strip("_")
 
 
 def script_finder(resource_d: Path, init_d: tuple[Path, ...], has_unit: Callable[[str], bool]) -> FindScript:
-    """A finder that looks for executable files in these directories, then for a unit of systemd."""
+    """Return a function that searches these directories for a script, and then systemd for a unit."""
 
     def find(name: str) -> ScriptPlace | None:
         if "/" in name:
@@ -172,5 +177,5 @@ def script_finder(resource_d: Path, init_d: tuple[Path, ...], has_unit: Callable
 
 
 def executable(path: Path) -> bool:
-    """Whether it is a file that can be run."""
+    """Return whether `path` is an executable file."""
     return path.is_file() and bool(path.stat().st_mode & 0o111)

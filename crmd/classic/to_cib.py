@@ -1,7 +1,7 @@
-"""The classic configuration (haresources, and ha.cf's settings) as the first content of an empty CIB.
+"""Converts haresources and the related ha.cf settings into the initial CIB configuration.
 
-Each line becomes a group that prefers the line's node. `auto_failback on` (and `legacy`) leaves stickiness at 0, so
-that the preference takes the group back to its node; `off` makes what runs stay where it is.
+Each line becomes a group that prefers the line's node. With `auto_failback on` or `legacy`, stickiness is 0 and the
+group fails back to that node. With `off`, stickiness is INFINITY and the group stays where it is.
 """
 
 import re
@@ -20,25 +20,25 @@ from heartbeat.config.classic_lines import StonithLine
 from ipc.problems import Problem, render
 
 PREFERENCE = "100"
-"""Wins over stickiness 0, loses against stickiness INFINITY, decides a first placement."""
+"""The score of a group's preferred node. It beats stickiness 0 and loses to stickiness INFINITY."""
 MARK = "haresources-imported"
-"""The cluster property that says that the import was done; without it an emptied CIB would be filled again."""
+"""The cluster property that records the import. It prevents a second import after all resources are deleted."""
 
 
 class LegacySettings(msgspec.Struct, frozen=True):
-    """What ha.cf contributes."""
+    """The ha.cf settings that affect the import."""
 
     config: Path
-    """The directory that both files lie in, for messages."""
+    """The directory of ha.cf and haresources, for error messages."""
     nodes: tuple[str, ...]
     auto_failback: Literal["on", "off", "legacy"]
     stonith: tuple[StonithLine, ...] = ()
     stonith_files: Mapping[str, str] = {}
-    """Text of the files that `stonith` lines name, those that could be read."""
+    """The contents of the readable parameter files that `stonith` lines refer to."""
 
 
 class ImportRefused(ValueError):
-    """The classic files can't be imported; `problems` says why, one for each place."""
+    """Raised if ha.cf or haresources cannot be imported. `problems` lists each error with its location."""
 
     def __init__(self, problems: Sequence[Problem]) -> None:
         super().__init__("\n".join(render(problem) for problem in problems))
@@ -51,7 +51,7 @@ def plan_import(
     find: FindScript,
     knows_status: KnowsStatus = lambda name: True,
 ) -> ImportPlan:
-    """Work out what the classic files mean. Raises ImportRefused with everything that is wrong."""
+    """Build the import plan, or raise `ImportRefused` with all errors."""
     problems: list[Problem] = []
     warnings: list[str] = []
     unique = _unique_names()
@@ -92,12 +92,12 @@ def plan_import(
 
 
 def requests(plan: ImportPlan) -> tuple[Request, ...]:
-    """The change that writes the plan into the CIB: one, so that it is one version."""
+    """Return a single request that writes the plan to the CIB, so that the import creates one version."""
     return (Request("modify", section="configuration", xml=configuration_xml(plan), allow_create=True),)
 
 
 def describe(plan: ImportPlan) -> list[str]:
-    """The plan in the words of the crm shell, one line for each object."""
+    """Format the plan in crm shell syntax, one line per object."""
     lines = [f"node {name}" for name in plan.nodes]
     for primitive in [member for group in plan.groups for member in group.members] + list(plan.devices):
         lines.append(f"primitive {primitive.id} {primitive.agent}")
@@ -140,7 +140,7 @@ def _devices(
 
 
 def _risks(groups: Iterable[PlannedGroup]) -> list[str]:
-    """What it means that ha.cf names no fencing device."""
+    """Return the warnings for an import without a fence device."""
     shared = [
         f"{member.id} ({dict(member.parameters).get('device', '')})"
         for group in groups
@@ -160,7 +160,7 @@ def _risks(groups: Iterable[PlannedGroup]) -> list[str]:
 
 
 def _unique_names() -> Callable[[str], str]:
-    """A function that gives each base name once, and with a number after that."""
+    """Return a function that makes IDs unique by appending a number to repeated names."""
     taken: dict[str, int] = {}
 
     def unique(base: str) -> str:
@@ -174,7 +174,7 @@ def _unique_names() -> Callable[[str], str]:
 
 
 def _short(node: str, nodes: Sequence[str]) -> str:
-    """The first part of a node's name where that names no other node, as part of an id."""
+    """Return the node's short host name for use in an ID, or its full name if the short one is ambiguous."""
     short = node.partition(".")[0]
     alone = sum(name.partition(".")[0] == short for name in nodes) <= 1
     return re.sub(r"[^A-Za-z0-9_-]+", "_", short if alone else node)
