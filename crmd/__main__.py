@@ -14,9 +14,13 @@ def main(arguments: list[str]) -> int:
     """Run the daemon, or the check that an option selects, and return the exit code."""
     parser = argparse.ArgumentParser(prog="crmd", description="The controller of a cluster node.")
     mode = parser.add_mutually_exclusive_group()
-    mode.add_argument("--check", action="store_true", help="tell what is wrong with cib.xml, ha.cf and haresources")
-    mode.add_argument("--import-preview", action="store_true", help="print what haresources becomes at a first start")
-    parser.add_argument("--node", default="", help="name of this node (default: what uname -n prints)")
+    mode.add_argument("--check", action="store_true", help="check cib.xml, ha.cf and haresources for errors, and exit")
+    mode.add_argument(
+        "--import-preview",
+        action="store_true",
+        help="print the configuration that the first start would import from haresources, and exit",
+    )
+    parser.add_argument("--node", default="", help="name of this node (default: the output of uname -n)")
     options = parser.parse_args(arguments)
     directories = NodeDirectories.from_environment()
     if options.check:

@@ -32,8 +32,8 @@ def sentences(
     if without_vote:
         add(
             "no-vote",
-            f"{', '.join(without_vote)} takes part without a vote and runs nothing: "
-            f"'crm node add {' '.join(without_vote)}' gives it one.",
+            f"Members without a vote cannot run resources: {', '.join(without_vote)}. To add them to the "
+            f"cluster, run 'crm node add {' '.join(without_vote)}'.",
         )
     if not quorum.quorate and votes:
         add(
@@ -46,24 +46,29 @@ def sentences(
     if not options.stonith_enabled:
         add(
             "fencing-disabled",
-            f"Fencing is off: a node counts as down {cluster.deadtime_ms} ms after it was last heard"
-            + (f" and {cluster.stop_grace_ms} ms of stop-grace" if cluster.stop_grace_ms else "")
-            + ", and if it is alive after all, its resources run twice and shared data may be destroyed.",
+            f"Fencing is off: a node is assumed to be down {cluster.deadtime_ms} ms after its last heartbeat"
+            + (f", plus {cluster.stop_grace_ms} ms of stop-grace" if cluster.stop_grace_ms else "")
+            + ". If the node is still alive, its resources run twice (split brain), which can destroy shared data.",
         )
         if not cluster.stop_grace_ms:
             add(
                 "no-stop-grace",
-                "A node that stood still or was cut off for longer than deadtime goes on running its resources until "
-                "it notices: 'stop-grace' in ha.cf makes the others wait, and only fencing makes sure.",
+                "A node that is paused or isolated for longer than deadtime keeps running its resources "
+                "until it detects this. Set 'stop-grace' in ha.cf to delay the failover. Only fencing "
+                "reliably prevents split brain.",
             )
         if votes == 2 and not cluster.arbiter:
             add(
                 "two-nodes-unfenced",
-                "With two nodes and no fencing, both sides of a broken network go on by themselves, "
-                "and which one should have stopped cannot be known.",
+                "With two nodes and no fencing, a network failure causes split brain: each node assumes "
+                "that the other is down and runs all resources.",
             )
     if quorum.quorate and not quorum.config_writes:
-        add("read-only", "The other nodes have not been seen: configuration is written only with --force.")
+        add(
+            "read-only",
+            "The configuration is read-only because this node has not seen the other nodes yet. Use --force "
+            "to change it anyway.",
+        )
     return notices
 
 

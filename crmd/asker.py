@@ -31,7 +31,7 @@ class Asker:
         """Return a description of the client, such as `stonith_admin.1234 (root on node1)`."""
         program = f"{self.program}.{self.pid}" if self.pid else self.program
         user = f"{self.user} for {self.acts_for}" if self.acts_for else self.user
-        where = f"from {self.address or 'another machine'} by way of" if not self.pid else "on"
+        where = f"from {self.address or 'another machine'} via" if not self.pid else "on"
         return f"{program} ({user} {where} {node or 'this node'})"
 
     @property

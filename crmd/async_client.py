@@ -35,4 +35,4 @@ class AsyncClient:
                     yield event
         finally:
             connection.close()
-        raise NotConnected("the cluster on this node closed the connection; was it stopped?")
+        raise NotConnected("the controller closed the connection; check that the cluster is still running on this node")

@@ -82,7 +82,7 @@ class Alerts:
 
     def _put(self, alert: AlertTarget, event: AlertEvent, at: datetime) -> None:
         if len(self._open) >= MAX_OPEN:
-            text = f"alert {alert.id} is not told of a {event.kind} event: {MAX_OPEN} runs of alerts are not over yet"
+            text = f"dropped a {event.kind} event for alert {alert.id}: {MAX_OPEN} alerts are already queued or running"
             self._counted.tell("dropped", Note("warning", "alert.dropped", text, {"alert": alert.id}))
             return
         self._sequence += 1
@@ -121,7 +121,7 @@ class Alerts:
         reader, writer = await asyncio.open_connection(sock=ours, limit=LINE_MAX)
         self._listening = asyncio.create_task(self._listen(reader, process))
         if user() not in ("", USERS[0]):
-            text = f"this machine has no user {USERS[0]}: alerts are run as {user()}"
+            text = f"user {USERS[0]} does not exist on this node, so alert agents run as {user()}"
             self._note(Note("warning", "alert.user", text))
         return writer
 
@@ -139,7 +139,7 @@ class Alerts:
             self._writer.close()
             self._writer = None
         code = await asyncio.to_thread(process.wait)
-        text = f"the process that runs alerts ended, with {len(self._open)} that were not over"
+        text = f"the alert worker exited unexpectedly (unfinished alerts: {len(self._open)})"
         self._open.clear()
         self._counted.tell("lost", Note("error", "alert.lost", text, {"exit": code}))
 
@@ -147,7 +147,7 @@ class Alerts:
         self._open.discard(ended.sequence)
         fields: dict[str, str | int | bool] = {"alert": ended.alert, "took_ms": ended.took_ms}
         if not ended.problem:
-            self._note(Note("info", "alert.told", f"alert {ended.alert} was told", fields))
+            self._note(Note("info", "alert.told", f"alert {ended.alert} was sent", fields))
             return
         said = ended.output.strip().rpartition("\n")[2]
         text = f"alert {ended.alert} failed: {ended.problem}" + (f" ({said})" if said else "")

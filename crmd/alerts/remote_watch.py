@@ -83,7 +83,7 @@ class RemoteWatch:
             return
         self._there[name] = state.life
         if before not in (None, state.life):
-            yield RemoteNews(name, "lost", "it began anew")
+            yield RemoteNews(name, "lost", "it restarted")
         if before != state.life:
             yield RemoteNews(name, "came")
 
@@ -95,7 +95,7 @@ class RemoteWatch:
         name = state.name
         if result.has_failed and result.rc == OcfExit.GENERIC and name in self._there:
             del self._there[name]
-            yield RemoteNews(name, "lost", result.exit_reason or "no member reaches it")
+            yield RemoteNews(name, "lost", result.exit_reason or "unreachable from all cluster nodes")
         elif result.operation == "start" and result.rc == OcfExit.OK and name not in self._there:
             self._there[name] = state.life
             yield RemoteNews(name, "came")

@@ -72,12 +72,12 @@ def run(wanted: AlertRun) -> AlertEnded:
                 with suppress(PermissionError):
                     os.killpg(process.pid, signal.SIGKILL)  # Also kills processes that cleared their environment.
                 end_all(environment[MARK])
-                problem = f"it did not end within {wanted.timeout_ms} ms and was killed"
+                problem = f"timed out after {wanted.timeout_ms} ms and was killed"
         if not problem and process.returncode:
             code = process.returncode
-            problem = f"exit code {code}" if code > 0 else f"ended by signal {-code}"
+            problem = f"exit code {code}" if code > 0 else f"killed by signal {-code}"
     except (OSError, ValueError) as error:
-        problem = f"it can't be run: {error.strerror if isinstance(error, OSError) else error}"
+        problem = f"cannot run the agent: {error.strerror if isinstance(error, OSError) else error}"
     took_ms = int((time.monotonic() - begun) * 1000)
     return AlertEnded(wanted.sequence, wanted.alert, problem, output.decode(errors="replace"), took_ms)
 

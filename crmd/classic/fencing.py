@@ -90,7 +90,9 @@ def convert_line(words: tuple[str, ...], files: Mapping[str, str]) -> FoundDevic
             raise FencingProblem("stonith: wrong number of values", " ".join(rest), "stonith TYPE CONFIGFILE")
         kind, path = rest
         if path not in files:
-            raise FencingProblem("stonith: the parameter file can't be read", path, f"the parameters of {kind}")
+            raise FencingProblem(
+                "stonith: cannot read the parameter file", path, f"a file with the parameters of {kind}"
+            )
         return _device(directive, kind, _file_words(files[path]), "")
     if len(rest) < 2:
         raise FencingProblem(
@@ -110,7 +112,7 @@ def _device(directive: str, kind: str, words: list[str], only_from: str) -> Foun
     if kind not in _PLUGINS and _AGENT.fullmatch(agent) is None:
         inner = (name for name in (*_CLASSIC, *_PLUGINS) if "/" not in name)
         expected = f"a fence agent (fence_*), external/*, or one of {', '.join(sorted(inner))}"
-        raise FencingProblem(f"{directive}: no such type of device", kind, expected)
+        raise FencingProblem(f"{directive}: unknown device type", kind, expected)
     named: dict[str, str] = {}
     positional: list[str] = []
     for number, word in enumerate(words, 1):
@@ -120,14 +122,14 @@ def _device(directive: str, kind: str, words: list[str], only_from: str) -> Foun
         elif names:
             positional.append(word)
         else:
-            raise FencingProblem(f"{directive}: parameter {number} of {kind} has no name", "", "name=value words")
+            raise FencingProblem(f"{directive}: parameter {number} of {kind} has no name", "", "name=value pairs")
     if names and names[-1] in _TAKES_THE_REST and len(positional) > len(names):
         positional = [*positional[: len(names) - 1], " ".join(positional[len(names) - 1 :])]
     if positional and len(positional) != len(names):
-        text = f"{directive}: {kind} has {len(positional)} parameters"
-        raise FencingProblem(text, "", f"{len(names)} ({', '.join(names)}), or name=value words")
+        text = f"{directive}: wrong number of parameters for {kind} ({len(positional)} given)"
+        raise FencingProblem(text, "", f"{len(names)} ({', '.join(names)}), or name=value pairs")
     if names and not words:
-        raise FencingProblem(f"{directive}: {kind} has no parameters", "", f"{len(names)} ({', '.join(names)})")
+        raise FencingProblem(f"{directive}: missing parameters for {kind}", "", f"{len(names)} ({', '.join(names)})")
     parameters = {**dict(zip(names, positional, strict=False)), **named}
     base = "fence_" + re.sub(r"[^A-Za-z0-9]+", "_", agent.removeprefix("fence_")).strip("_")
     primitive = PlannedPrimitive("", "stonith", "", agent, tuple(parameters.items()), _OPERATIONS)

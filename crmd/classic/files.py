@@ -56,7 +56,7 @@ def read_ha_cf_apart(config: Path, node: str = "") -> ForImport:
     )
     if done.returncode:
         told = done.stderr.decode(errors="replace").strip()
-        raise HaCfUnusable(told or f"{config / 'ha.cf'} can't be read")
+        raise HaCfUnusable(told or f"cannot read {config / 'ha.cf'}")
     return msgspec.json.decode(done.stdout, type=ForImport)
 
 

@@ -84,7 +84,7 @@ class FirstImport:
         """Log the result of the import's CIB write, and allow another attempt if it failed."""
         match reply:
             case CibApplied():
-                text = "haresources was imported into the CIB, which counts from now on"
+                text = "haresources was imported into the CIB; make further changes with 'crm configure'"
                 self._note(Note("notice", "import.done", text, {"epoch": reply.version[1]}))
             case Failed():
                 self._attempts += 1
@@ -92,4 +92,4 @@ class FirstImport:
                 text = f"haresources could not be imported: {reply.text}"
                 self._note(Note("error", "import.failed", text, {"rc": reply.rc}))
             case _:
-                raise AssertionError(f"{reply} does not answer a change")
+                raise AssertionError(f"unexpected reply to a CIB write: {reply}")

@@ -172,11 +172,11 @@ class _Parser:
         joined = " ".join(words)
         annotation = _ANNOTATION.search(joined)
         if annotation is not None and annotation.start() > 0:
-            self.report("warning", number, "ignored what follows the resources", annotation[0])
+            self.report("warning", number, "ignoring the text after the resources", annotation[0])
             words = joined[: annotation.start()].split()
         for word in words:
             if not is_plain(word):
-                self.report("error", number, "a word is no plain text", word, "printable characters in UTF-8")
+                self.report("error", number, "invalid characters", word, "printable characters in UTF-8")
                 return []
         return words
 
@@ -202,15 +202,17 @@ class _Parser:
         self.lines.append(ResourceLine(line, node, tuple(resources)))
 
     def _check_node(self, line: int, node: str) -> bool:
-        expected = "NODE RESOURCE..., the node as `uname -n` prints it there"
+        expected = "NODE RESOURCE..., where NODE is the output of `uname -n` on that node"
         above = self.lines[-1].resources[-1:] if self.lines else ()
-        goes_on = "".join(f", or a \\ at the end of line {each.line} where this one goes on" for each in above)
+        goes_on = "".join(f", or a \\ at the end of line {each.line} if this line continues it" for each in above)
         expected += goes_on
         if _NODE.fullmatch(node) is None or _is_address(node):
             self.report("error", line, "the line does not begin with a node's name", node, expected)
             return False
         if self.nodes and node not in self.nodes:
-            self.report("error", line, "ha.cf knows no such node", node, "one of " + ", ".join(self.nodes) + goes_on)
+            self.report(
+                "error", line, "the node is not listed in ha.cf", node, "one of " + ", ".join(self.nodes) + goes_on
+            )
             return False
         return True
 
@@ -221,25 +223,30 @@ class _Parser:
         where = resource.line
         match resource:
             case ServiceAddress(address=address):
-                self._claim(f"address {address}", where, address, "each in one group only")
+                self._claim(f"address {address}", where, address, "each address and mount point in only one group")
             case Script(name="IPv6addr", arguments=(spec,)):
                 address = str(ipaddress.IPv6Address(spec.partition("/")[0]))
-                self._claim(f"address {address}", where, address, "each in one group only")
+                self._claim(f"address {address}", where, address, "each address and mount point in only one group")
             case Script(name="Filesystem", arguments=(device, directory, *_)):
-                self._claim(f"directory {posixpath.normpath(directory)}", where, directory, "each in one group only")
+                self._claim(
+                    f"directory {posixpath.normpath(directory)}",
+                    where,
+                    directory,
+                    "each address and mount point in only one group",
+                )
                 other = self.disks.setdefault(device, (group, where))
                 if other[0] != group and _is_disk(device):
-                    expected = "a disk in one group only: two nodes would mount it at the same time"
-                    self.report("error", where, f"given before, in line {other[1]}", device, expected)
+                    expected = "each disk in only one group, so that two nodes never mount it at the same time"
+                    self.report("error", where, f"already used on line {other[1]}", device, expected)
             case Script(text=text):
                 if (first := self.first.get(text)) is not None:
-                    risk = "it may run on two nodes" if first != where else "it is started once more"
-                    self.report("warning", where, f"the script is given before, in line {first}; {risk}", text)
+                    risk = "it may run on two nodes" if first != where else "it will be started twice"
+                    self.report("warning", where, f"the script is already used on line {first}; {risk}", text)
                 self.first.setdefault(text, where)
 
     def _claim(self, what: str, line: int, value: str, expected: str) -> None:
         if what in self.first:
-            self.report("error", line, f"given before, in line {self.first[what]}", value, expected)
+            self.report("error", line, f"already used on line {self.first[what]}", value, expected)
         self.first.setdefault(what, line)
 
 
@@ -248,16 +255,18 @@ def parse_resource(word: str, line: int) -> Resource:
     if _is_address(word.partition("/")[0]):
         return _service_address(word, "IPaddr", word, line)
     if _is_ipv6(word.partition("/")[0]):
-        raise BadResource("an IPv6 address needs its script", word, "IPv6addr::ADDRESS/PREFIX")
+        raise BadResource("an IPv6 address requires the IPv6addr script", word, "IPv6addr::ADDRESS/PREFIX")
     name, *arguments = word.split("::")
     if name == "IPv6addr":
         return _address6(word, line)
     if _SCRIPT.fullmatch(name) is None or not any(letter.isalpha() for letter in name):
         raise BadResource("not a resource", word, _hint(name))
     if name in ACTIONS:
-        raise BadResource("an action is no resource", word, "the script's name alone: its actions are given to it")
+        raise BadResource(
+            "this is an action, not a resource", word, "only the script name (the cluster supplies the action)"
+        )
     if name == _OURSELVES:
-        raise BadResource("the cluster can't be a resource of itself", word, "the name of a service")
+        raise BadResource("the cluster cannot manage itself as a resource", word, "the name of a service")
     if "" in arguments:
         raise BadResource(f"{name} has an empty argument", word, "NAME::ARGUMENT::ARGUMENT")
     if name in ADDRESS_SCRIPTS:
@@ -265,15 +274,15 @@ def parse_resource(word: str, line: int) -> Resource:
             raise BadResource(f"{name} takes one argument", word, f"{name}::{ADDRESS_FORM}")
         return _service_address(word, name, arguments[0], line)
     if name == "Filesystem" and not (2 <= len(arguments) <= 4 and arguments[1].startswith("/")):
-        raise BadResource("Filesystem has wrong arguments", word, FILESYSTEM_FORM)
+        raise BadResource("invalid arguments for Filesystem", word, FILESYSTEM_FORM)
     if name == "Filesystem" and posixpath.normpath(arguments[1]) in ("/", "//"):
-        raise BadResource("Filesystem can't be mounted over the root directory", arguments[1], FILESYSTEM_FORM)
+        raise BadResource("Filesystem cannot be mounted over the root directory", arguments[1], FILESYSTEM_FORM)
     if name in CLASSIC_FORMS:
         fewest, most, form = CLASSIC_FORMS[name]
         if not fewest <= len(arguments) <= most:
             raise BadResource(f"{name} has the wrong number of arguments", word, form)
         if name == "Delay" and not all(_SECONDS.fullmatch(argument) for argument in arguments):
-            raise BadResource("Delay waits a number of seconds", word, form)
+            raise BadResource("the arguments of Delay must be numbers of seconds", word, form)
     return Script(line, word, name, tuple(arguments))
 
 
@@ -301,14 +310,16 @@ def _check_address(text: str, prefix: int | None, broadcast: str | None) -> None
     """Reject an address that cannot be a virtual IP, and a broadcast address outside its subnet."""
     address = ipaddress.IPv4Address(text)
     if address.is_multicast or address.is_unspecified or address.is_reserved:
-        raise BadResource("not an address of a host", text, "an address that clients can connect to")
+        raise BadResource("not a host address", text, "an address that clients can connect to")
     if prefix is None:
         return
     network = ipaddress.IPv4Network((text, prefix), strict=False)
     if prefix < 31 and address in (network.network_address, network.broadcast_address):
-        raise BadResource(f"the first or last address of {network} is no host's", text, "another address of it")
+        raise BadResource(
+            f"cannot use the network or broadcast address of {network}", text, "a host address in that subnet"
+        )
     if broadcast is not None and ipaddress.IPv4Address(broadcast) not in network:
-        raise BadResource("the broadcast address is of another network", broadcast, f"an address of {network}")
+        raise BadResource("the broadcast address is outside the subnet", broadcast, f"an address in {network}")
 
 
 def _address6(word: str, line: int) -> Script:
@@ -318,9 +329,9 @@ def _address6(word: str, line: int) -> Script:
     if not _is_ipv6(address):
         raise BadResource("IPv6addr: not an IPv6 address", address, ADDRESS6_FORM)
     if rest and not (rest[0].isascii() and rest[0].isdigit() and len(rest[0]) <= 3 and 1 <= int(rest[0]) <= 128):
-        raise BadResource("wrong length of the network part", rest[0], "a number from 1 to 128, as in 2001:db8::1/64")
+        raise BadResource("invalid prefix length", rest[0], "a number from 1 to 128, as in 2001:db8::1/64")
     if len(rest) > 2 or (len(rest) == 2 and _DEVICE.fullmatch(rest[1]) is None):
-        raise BadResource("not a device", "/".join(rest[1:]), ADDRESS6_FORM)
+        raise BadResource("invalid network interface name", "/".join(rest[1:]), ADDRESS6_FORM)
     return Script(line, word, "IPv6addr", (spec,))
 
 
@@ -338,7 +349,7 @@ def _prefix(part: str) -> int:
             return length
     except ValueError:
         pass
-    raise BadResource("wrong length of the network part", part, "a number from 1 to 32, as in 172.16.20.100/16")
+    raise BadResource("invalid prefix length", part, "a number from 1 to 32, as in 172.16.20.100/16")
 
 
 def _is_address(word: str) -> bool:

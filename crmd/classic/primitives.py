@@ -68,7 +68,7 @@ def convert(resource: Resource, find: FindScript, knows_status: KnowsStatus = la
     # Classic Heartbeat checked the status only before acquiring a group. A recurring monitor would restart this
     # resource endlessly.
     operations = tuple(each for each in found.primitive.operations if each.name != "monitor")
-    warning = f"the script '{resource.name}' knows no 'status': it is started once with its group, and not monitored"
+    warning = f"the script '{resource.name}' has no 'status' action, so it is started with its group but not monitored"
     return ClassicPrimitive(found.base, msgspec.structs.replace(found.primitive, operations=operations), warning)
 
 
@@ -149,7 +149,7 @@ def _script(name: str, arguments: tuple[str, ...], find: FindScript) -> ClassicP
         return ClassicPrimitive(base, PlannedPrimitive("", "systemd", "", name, (), operations))
     warning = ""
     if place in (None, "systemd"):
-        warning = f"there is no script '{name}' in resource.d or init.d of this node; it can't be started here"
+        warning = f"script '{name}' was not found in resource.d or init.d, so it cannot be started on this node"
     if arguments:
         # The lsb class passes no arguments, but classic Heartbeat passed them to any script.
         return ClassicPrimitive(base, PlannedPrimitive("", "heartbeat", "", name, positional, operations), warning)

@@ -62,7 +62,12 @@ def plan_import(
             expected = "one of " + ", ".join(settings.nodes)
             problems.append(
                 Problem(
-                    "error", settings.config / "haresources", line.line, "ha.cf knows no such node", line.node, expected
+                    "error",
+                    settings.config / "haresources",
+                    line.line,
+                    "the node is not listed in ha.cf",
+                    line.node,
+                    expected,
                 )
             )
         found = [convert(resource, find, knows_status) for resource in line.resources]
@@ -148,13 +153,13 @@ def _risks(groups: Iterable[PlannedGroup]) -> list[str]:
         if member.type == "Filesystem"
     ]
     texts = [
-        "ha.cf has no stonith line, so fencing is off (stonith-enabled=false): a node that is only cut off counts as "
-        "down, and its services then run twice"
+        "ha.cf has no stonith line, so fencing is off (stonith-enabled=false). An isolated node is "
+        "assumed to be down, and its services then run twice (split brain)"
     ]
     if shared:
         texts.append(
-            f"without fencing {', '.join(shared)} can be mounted by two nodes at once, which destroys the data of a "
-            "shared disk; configure a fencing device"
+            f"without fencing, two nodes can mount {', '.join(shared)} at the same time, which corrupts "
+            "a shared disk; configure a fencing device"
         )
     return texts
 
