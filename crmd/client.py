@@ -1,4 +1,4 @@
-"""The client for people's tools: typed requests, one blocking method for each, and a stream of what changes."""
+"""The blocking client for the controller's API, with one method per request and a stream of changes."""
 
 from __future__ import annotations
 
@@ -75,23 +75,25 @@ else:
 __all__ = ["Client", "ClientError", "NotConnected", "WatchEvent"]
 
 WatchEvent = CibContent | CibChanged | ClusterState
-"""What a watch yields: the whole document and the state first; afterwards a patch (or, after a change that is no
-patch, the whole document) and the state whenever they change."""
+"""An item that `Client.watch` yields.
+
+The whole CIB and the cluster state come first. Each later change yields a patch, a replacement CIB or a new state.
+"""
 
 DEFAULT_TIMEOUT_S = 60.0
 BUSY_S = 10.0
-"""How long it is tried to connect while others connect all the time,"""
+"""How long to retry a connection while the controller's listen queue is full."""
 BUSY_PAUSE_S = 0.02
-"""and how often."""
+"""The delay between connection attempts."""
 LAST_WORDS_S = 1.0
 _GRACE_S = 10.0
-"""How much longer than a request's own limit its answer is waited for."""
+"""The additional time to wait for a reply after a request's own timeout."""
 
 CHECK_FENCING_MS = 300_000
-"""How long a member may ask its fencing devices: for the slowest of them a few nodes that do not answer."""
+"""The timeout for checking a member's fence devices. It allows for a slow device with several unresponsive targets."""
 
 CHANGE_FILES_MS = 150_000
-"""Twice as long as the DC waits for the slowest member."""
+"""The timeout for changing ha.cf or authkeys, which is twice the time that the DC waits for a member."""
 
 ReplyType = TypeVar(
     "ReplyType",
@@ -113,10 +115,10 @@ ReplyType = TypeVar(
 
 
 class Client:
-    """One connection to the controller of a node; a context manager.
+    """A connection to a node's controller, usable as a context manager.
 
-    Every method raises ClientError: NotConnected (rc 102) when the controller does not run, rc 124 when it does not
-    answer in time, otherwise what the controller said.
+    Every method can raise `ClientError`: `NotConnected` (rc 102) if the controller is not running, rc 124 on a timeout,
+    or the error that the controller returned.
     """
 
     def __init__(
@@ -125,13 +127,13 @@ class Client:
         timeout_s: float = DEFAULT_TIMEOUT_S,
         user: str = "",
     ) -> None:
-        """`connect` makes connections: the first one now, others for watches. Raises ClientError."""
+        """Open a connection with `connect`, which is called again for each watch. Raise `ClientError` on failure."""
         self._connect = connect
         self._connection = connect()
         self._timeout_s = timeout_s
-        """How long an answer is waited for that has no limit of its own."""
+        """The timeout for requests that do not specify their own."""
         self._user = user
-        """For whom the CIB is read and changed; see `QueryCib`."""
+        """The user whose ACLs apply to CIB requests. See `QueryCib`."""
         self._numbers = count(1)
         self.intercept: Callable[[ClientRequest], ClientReply | None] = lambda request: None
         """Sees each request before it is sent. If it returns a reply or raises, the request is not sent."""
@@ -140,10 +142,10 @@ class Client:
     def connect(
         cls, directories: NodeDirectories | None = None, timeout_s: float = DEFAULT_TIMEOUT_S, user: str = ""
     ) -> Client:
-        """Connect to the node whose directories these are.
+        """Connect to the controller that uses `directories`.
 
-        None: to what the environment names, the cluster at CIB_server or the directories of a node.
-        `user`: for whom the CIB is read and changed, where root or hacluster connects; see `QueryCib`.
+        By default, the environment selects either the remote cluster in CIB_server or the local node. Root and
+        hacluster can pass `user` to act with that user's ACLs (see `QueryCib`).
         """
         if directories is None and names_server():
             return cls(remote.RemoteConnection, timeout_s, user)
@@ -151,37 +153,37 @@ class Client:
         return cls(lambda: _open(where), timeout_s, user)
 
     def query(self, xpath: str = "", *, no_children: bool = False, section: str = "", node_path: bool = False) -> bytes:
-        """XML of the local replica: all of it, a section, or what the XPath matches; see `cib.requests.Request`."""
+        """Return the XML of the local CIB, of one section, or of the elements that match `xpath`."""
         return self._ask(
             lambda n: QueryCib(n, xpath, no_children, self._user, section, node_path),
             CibContent,
         ).xml
 
     def query_node(self, node: str, request: Request) -> bytes:
-        """What a query finds in the replica of the node that is named."""
+        """Run a query against the given node's copy of the CIB and return the XML."""
         return self._ask(lambda n: QueryNode(n, node, request, self._user), CibContent).xml
 
     def apply(self, requests: Sequence[Request], *, force: bool = False) -> CibApplied:
-        """Change the CIB, all requests or none; returns when the change is in force and kept."""
+        """Apply the requests to the CIB atomically, and return once the change is active and stored."""
         return self._ask(lambda n: ApplyCib(n, tuple(requests), force, self._user), CibApplied)
 
     def try_writes(self, writes: Sequence[Write]) -> WritesTried:
-        """Return what the writes would make of the CIB, or raise the error that `apply` would raise."""
+        """Return the result of the writes without applying them, or raise the error that `apply` would raise."""
         return self._ask(lambda n: TryWrites(n, tuple(writes), self._user), WritesTried)
 
     def query_devices(
         self, question: Literal["devices", "targets", "monitor"], name: str, timeout_ms: int = 0
     ) -> DevicesQueried:
-        """See `QueryDevices`."""
+        """List the devices that can fence a node, list a device's targets, or monitor a device. See `QueryDevices`."""
         limit_ms = max(CHECK_FENCING_MS, 5 * timeout_ms)
         return self._ask(lambda n: QueryDevices(n, question, name, timeout_ms), DevicesQueried, limit_ms)
 
     def state(self) -> ClusterState:
-        """The state of this node's controller."""
+        """Return the cluster state as this node's controller sees it."""
         return self._ask(AskClusterState, ClusterState)
 
     def wait_idle(self, timeout_ms: int) -> ClusterState:
-        """Return once the DC has nothing left to do; ClientError with rc 124 after `timeout_ms`."""
+        """Wait until the DC is idle. Raise `ClientError` with rc 124 after `timeout_ms`."""
         return self._ask(lambda n: WaitIdle(n, timeout_ms), ClusterState, timeout_ms)
 
     def cleanup(
@@ -194,9 +196,10 @@ class Client:
         refresh: bool = False,
         limit_ms: int = 0,
     ) -> Done:
-        """Forget failures (with `refresh`: the whole history) and probe again; empty strings mean all.
+        """Clear failures, or the whole operation history with `refresh`, and probe again. Empty filters match
+        everything.
 
-        An operation that is under way ends first: `limit_ms` is how long that may take.
+        Operations in flight finish first, and `limit_ms` is the time allowed for that.
         """
         return self._ask(lambda n: CleanupResource(n, resource, node, operation, interval_ms, refresh), Done, limit_ms)
 
@@ -211,68 +214,71 @@ class Client:
         dampen_ms: int = 0,
         private: bool = False,
     ) -> Done:
-        """Set a node attribute, or delete it (None); `node` empty: this node.
+        """Set a node attribute, or delete it if `value` is None. `node` defaults to the local node.
 
-        With `dampen_ms` it counts when the attribute has not changed on any node for so long. `private`: see
-        `UpdateAttribute`.
+        With `dampen_ms`, the change takes effect once the attribute has been stable on all nodes for that long. See
+        `UpdateAttribute` for `private`.
         """
         return self._ask(
             lambda n: UpdateAttribute(n, node, name, value, lifetime, set_name, self._user, dampen_ms, private), Done
         )
 
     def attributes_in_memory(self, node: str = "", name: str = "") -> PrivateValues:
-        """What this node's controller knows of attributes beyond the CIB; empty strings mean all."""
+        """Return the attributes that the controller holds outside the CIB. Empty filters match everything."""
         try:
             return self._ask(lambda n: QueryPrivate(n, node, name, self._user), PrivateValues)
         except ClientError as error:
             if error.rc != exit_codes.PROTOCOL:
                 raise
-            # The controller is older than its tools, as during an update, and has them in the CIB.
+            # During an upgrade the controller may be older than the tools, and then keeps all attributes in the CIB.
             return PrivateValues(0, ())
 
     def fence(self, target: str, action: Literal["off", "on", "reboot"] = "reboot", timeout_ms: int = 60_000) -> Done:
-        """Fence a node now; returns when a device has confirmed it. `timeout_ms` is for each action on each device."""
+        """Fence a node and wait for confirmation. `timeout_ms` applies to each action on each device."""
         return self._ask(lambda n: Fence(n, target, action, timeout_ms), Done, timeout_ms * 5)
 
     def confirm_fenced(self, target: str) -> Done:
-        """Tell the cluster that a node is down, on the operator's word."""
+        """Record the administrator's confirmation that a node is down, without fencing it."""
         return self._ask(lambda n: ConfirmFenced(n, target), Done)
 
     def fence_history(self, target: str = "") -> tuple[FenceRecord, ...]:
-        """The cluster's fencing actions, newest first."""
+        """Return the cluster's fencing history, newest first."""
         return self.fencing_of(target).records
 
     def fencing_of(self, target: str) -> FenceRecords:
-        """The same of one node, with what this node's controller has witnessed of it."""
+        """Return a node's fencing history, together with the local controller's own observations of that node."""
         return self._ask(lambda n: FenceHistory(n, target), FenceRecords)
 
     def clean_fence_history(self, target: str = "") -> tuple[FenceRecord, ...]:
-        """Have all members forget the fencing actions that are over, of one node or of all; what is left."""
+        """Clear finished fencing operations on all members, for one target or all. Return the remaining records."""
         return self._ask(lambda n: FenceHistory(n, target, cleanup=True), FenceRecords).records
 
     def check_fencing(self, node: str, *, last: bool = False) -> FencingChecked:
-        """Let a member ask its fencing devices, which switches nothing; `last`: what came of it the last time."""
+        """Check a member's fence devices without fencing any node. With `last`, return the previous result instead."""
         return self._ask(lambda n: CheckFencing(n, node, last), FencingChecked, 0 if last else CHECK_FENCING_MS)
 
     def change_files(self, change: FileChange | None, *, trial: bool = False, force: bool = False) -> FilesChanged:
-        """Change ha.cf or authkeys on all members, which go on with them; only for root. ClientError, and no change
-        anywhere, where one of them can't. None: have them read their files again."""
+        """Change ha.cf or authkeys on all members and reload them. Requires root.
+
+        If any member cannot apply the change, no member does, and `ClientError` is raised. If `change` is None, the
+        members only reload their files.
+        """
         return self._ask(lambda n: ChangeFiles(n, change, trial, force), FilesChanged, CHANGE_FILES_MS)
 
     def divergences(self) -> tuple[Divergence, ...]:
-        """Documents that were set aside when histories of the CIB parted."""
+        """List the conflicting copies that were saved when the CIB diverged between partitions."""
         return self._ask(ListDivergences, Divergences).kept
 
     def metadata(self, agent: str) -> bytes:
-        """The XML that the agent prints for meta-data on this node."""
+        """Return the agent's meta-data XML on this node."""
         return self._ask(lambda n: ReadMetadata(n, agent), Metadata).xml
 
     def messaging(self) -> Status:
-        """Votes and links of this node."""
+        """Return the status of this node's cluster stack, including votes and links."""
         return self._ask(AskMessaging, Messaging).status
 
     def run(self, node: str, words: Sequence[str], given: bytes, timeout_ms: int, out: BinaryIO) -> Output:
-        """Have a member run a program, and write what it prints; only for root. See `RunCommand`."""
+        """Run a command on a member and write its output to `out`. Requires root. See `RunCommand`."""
         key, offset = int.from_bytes(os.urandom(8)) >> 1, 0
         piece = self._ask(lambda n: RunCommand(n, node, key, tuple(words), given, timeout_ms), Output, timeout_ms)
         while True:
@@ -282,19 +288,19 @@ class Client:
                 return piece
             try:
                 piece = self._ask(partial(ReadOutput, node=node, key=key, offset=offset), Output)
-            except ClientError as error:  # with a code that says that it has run
+            except ClientError as error:  # Use an exit code that shows that the command did run.
                 raise ClientError(exit_codes.TRY_AGAIN, error.text, error.details) from error
 
     def look_around(self, node: str, topic: str = "surroundings", question: bytes = b"") -> Output:
-        """Have a member look for what its monitors can't see; only for root."""
+        """Run a read-only inspection on a member, to find problems that monitors cannot detect. Requires root."""
         return self._ask(lambda n: LookAround(n, node, topic, question), Output)
 
     def incidents(self, node: str, since_ms: int) -> bytes:
-        """What a member has kept of incidents that were not over by a time; see `ReadIncidents`."""
+        """Return a member's records of the incidents that had not ended by `since_ms`. See `ReadIncidents`."""
         return self._ask(lambda n: ReadIncidents(n, node, since_ms), Output).out
 
     def watch(self) -> Iterator[WatchEvent]:
-        """What changes, as it changes, over a connection of its own; ends with NotConnected when crmd goes away."""
+        """Yield CIB and state changes over a separate connection. Raise `NotConnected` when the controller exits."""
         with self._connect() as connection:
             _send(connection, Subscribe(1, self._user))
             while True:
@@ -303,7 +309,7 @@ class Client:
                     yield event
 
     def close(self) -> None:
-        """End the connection."""
+        """Close the connection."""
         self._connection.close()
 
     def __enter__(self) -> Client:
@@ -327,7 +333,7 @@ class Client:
 
 
 def event_of(reply: ClientReply) -> WatchEvent | None:
-    """Return what a watch yields of a reply, if anything. Raises ClientError where the watch was ended."""
+    """Return the reply if it is a watch event, or None. Raise `ClientError` if the controller ended the watch."""
     if isinstance(reply, Failed):
         raise ClientError(reply.rc, reply.text, reply.details)
     return reply if isinstance(reply, CibContent | CibChanged | ClusterState) else None
@@ -344,7 +350,7 @@ def _expect(reply: ClientReply, kind: type[ReplyType]) -> ReplyType:
 
 
 def _ends(reply: ClientReply) -> bool:
-    """Whether the controller says why it ends the connection; that is the answer to whatever was asked."""
+    """Return whether the reply is an error that closes the connection, and therefore answers any request."""
     return isinstance(reply, Failed) and reply.id == 0
 
 
@@ -354,7 +360,7 @@ def _open(directories: NodeDirectories) -> BlockingConnection:
         try:
             connection = BlockingConnection(directories.crmd_socket, DEFAULT_TIMEOUT_S)
         except DaemonUnreachable as error:
-            # More connect at the moment than the kernel keeps for the controller.
+            # BlockingIOError means that the controller's listen queue is full.
             if not isinstance(error.__cause__, BlockingIOError) or time.monotonic() > until:
                 raise NotConnected(str(error)) from error
             time.sleep(BUSY_PAUSE_S)
@@ -375,7 +381,7 @@ def _send(connection: FramedSocket, request: ClientRequest) -> None:
 
 
 def _last_words(connection: FramedSocket) -> Failed | None:
-    """Why the controller ended the connection before it was asked anything, if it said so."""
+    """Return the error that the controller sent before closing the connection, if any."""
     connection.set_timeout(LAST_WORDS_S)
     try:
         reply = decode_reply(connection.receive())
@@ -397,5 +403,5 @@ def _receive(connection: FramedSocket, timeout_s: float | None) -> ClientReply:
 
 
 def names_server() -> bool:
-    """Whether the environment names a cluster that this machine is no node of."""
+    """Return whether CIB_server or CIB_port selects a remote cluster."""
     return bool(os.environ.get("CIB_server") or os.environ.get("CIB_port"))  # noqa: SIM112

@@ -1,10 +1,10 @@
-"""Why a tool's request was not carried out."""
+"""The exceptions that the controller's clients raise."""
 
 from ipc import exit_codes
 
 
 class ClientError(Exception):
-    """The controller refused or failed, and nothing changed. `rc` is the exit code that the tool should end with."""
+    """A request was rejected or failed. `rc` is the exit code that the calling tool should use."""
 
     def __init__(self, rc: int, text: str, details: tuple[str, ...] = ()) -> None:
         super().__init__(text)
@@ -14,7 +14,7 @@ class ClientError(Exception):
 
 
 class NotConnected(ClientError):
-    """The controller of this node can't be reached, or was lost before it answered (then the outcome is unknown)."""
+    """The controller is unreachable, or the connection was lost before the reply and the outcome is unknown."""
 
     def __init__(self, text: str) -> None:
         super().__init__(exit_codes.DISCONNECT, text)

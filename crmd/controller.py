@@ -1,12 +1,12 @@
-"""The controller of one node: the member that it always is, the DC that it is for a term, and the paths between them.
+"""The controller's core, which routes events between the local member and, while this node is DC, its term.
 
-The rules (docs/design/election.md has the argument):
+The safety argument in docs/design/election.md relies on these rules:
 
-- `handle` takes one event and returns effects in order. What a part asks for is in the outbox that all share, and is
-  done before anything else goes on: given to another part here, or to the shell.
-- The state machine (`crmd.states`) says when a term begins and ends. What a DC had asked for ends with its term.
-- Messages of this node to itself take the way of all others, so that a DC treats itself as any member.
-- Nothing is sent or taken outside the view that it belongs to.
+- `handle` processes one event and returns its effects in order. Components share an outbox, which is emptied before
+  anything else happens. Each effect goes to another component or to the I/O shell.
+- The state machine (`crmd.states`) begins and ends terms. A DC's pending effects are discarded when its term ends.
+- Messages to the local node are handled like all others, so the DC treats itself as an ordinary member.
+- A message is sent and accepted only in the view that it belongs to.
 """
 
 from __future__ import annotations
@@ -130,7 +130,7 @@ _LIMITS_FOR_OTHERS = (VOTE_TIMER, OFFER_TIMER, SILENCE_TIMER, JOIN_TIMER, SEARCH
 
 
 class Controller:
-    """Owns the state machine, the member, and the DC while there is one here."""
+    """The sans-I/O core of `crmd`. It owns the state machine, the local member and the current DC term, if any."""
 
     def __init__(self, settings: ControllerSettings, replica: Replica, fencer: Fencer, now: Milliseconds) -> None:
         self._me = settings.node
@@ -142,17 +142,17 @@ class Controller:
         self._effects: list[Effect] = []
         self._timers = Timers()
         self._inbox: deque[PeerMessage] = deque()
-        """Messages of this node to itself."""
+        """Messages that this node sent to itself."""
         self._outbox: Outbox[PartEffect] = Outbox()
         self._member = LocalMember(self._outbox, settings, replica, fencer, now, self._all_know, self._is_recorded)
         self._dc: DcTerm | None = None
         self._handover = EarlierTerms(settings.last_transition)
         self._told: ClusterState | None = None
 
-    # the door
+    # Public interface
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Take one event; the effects are to be performed in their order."""
+        """Process one event and return the effects, which must be performed in order."""
         member = self._member
         self._now = now
         member.cib.wall = (now + self._offset_ms) // 1000
@@ -173,7 +173,7 @@ class Controller:
 
     @property
     def document(self) -> Document:
-        """The CIB as it is here."""
+        """The local copy of the CIB."""
         return self._member.cib.document
 
     def write_conditions(self) -> WriteConditions:
@@ -192,29 +192,29 @@ class Controller:
 
     @property
     def dc(self) -> str:
-        """The node that decides; empty: there is none that this one serves."""
+        """The name of the DC that this node has joined, or an empty string."""
         follower = self._member.follower
         return follower.term.dc if follower.serving else ""
 
     @property
     def fencing(self) -> bool:
-        """Whether the cluster fences, as this node's replica has it."""
+        """Whether fencing is enabled in the local CIB."""
         return self._member.cib.options().stonith_enabled
 
     @property
     def counts_on_watchdogs(self) -> bool:
-        """Whether lost nodes are to reset themselves, as this node's replica has it."""
+        """Whether the local CIB relies on lost nodes resetting themselves with a watchdog."""
         return self.fencing and self._member.cib.options().watchdog_timeout_ms != 0
 
     @property
     def timers(self) -> tuple[SetTimer, ...]:
-        """What this controller waits for, the next first."""
+        """The pending timers, earliest first."""
         return self._timers.waiting
 
-    # what only a DC knows: this one, or what the one elsewhere has said
+    # Cluster state, which comes from the local DC or from the last status that the DC sent
 
     def cluster_state(self) -> ClusterState:
-        """The controller's state as tools see it."""
+        """Return the controller's state as it is reported to clients."""
         membership, status, dc = self._member.membership, self._member.follower.status, self._dc
         version = self.document.version
         if dc is not None or status is None:
@@ -245,7 +245,7 @@ class Controller:
         return self._member.membership.quorum.allows_writes(self._member.local_replica.point.stamp.view)
 
     def _advice(self) -> Notices:
-        """What people should know, as this node sees it."""
+        """Return the status notices from this node's point of view."""
         membership, dc, options = self._member.membership, self._dc, self._member.cib.options()
         waiting_for = emptying.sentences(membership.emptying, fencing=options.stonith_enabled)
         waiting_for += advice.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
@@ -313,7 +313,7 @@ class Controller:
                 assert_never(event)
 
     def _executor_replaced(self) -> None:
-        """A new lrmd may have lost what the old one was asked: the DC is told all that it has."""
+        """Report the full resource state to the DC after an executor restart, which may have lost requests."""
         node, follower = self._member.node, self._member.follower
         if not node.replaced:
             return
@@ -374,17 +374,17 @@ class Controller:
         elif self._dc is not None:
             self._dc.expired(timer, self.state, self._advice, now)
 
-    # what the parts ask for
+    # Effects of the components
 
     def _carry_out(self) -> None:
-        """Do all that was asked for, in order; what comes of one thing is done before the next."""
+        """Perform the queued effects in order. Effects that result from one are performed before the next."""
         for effect in take(self._outbox):
             self._perform(effect)
             if self._outbox.effects:
                 self._carry_out()
 
     def _settle(self) -> None:
-        """Let the DC do what it can, until nothing is left to do here."""
+        """Process local messages and advance the DC until no immediate work remains."""
         while True:
             self._member.go_on(self._now)
             self._carry_out()
@@ -400,7 +400,7 @@ class Controller:
                 return
 
     def _perform_dc(self) -> bool:
-        """Do what the DC asks for; False if that was nothing."""
+        """Perform the DC's pending effects, and return whether there were any."""
         dc, done = self._dc, False
         while dc is not None and dc is self._dc and dc.perform_next(self._now):
             self._carry_out()
@@ -437,7 +437,7 @@ class Controller:
             case FencingOver(asked=asked, done=done):
                 if dc is not None and asked.term == dc.term:
                     dc.fencing_over(effect, now)
-                elif asked.origin:  # a tool is told in any case: the loss of the node that it had fenced ends the term
+                elif asked.origin:  # Reply even after the term has ended, because losing the fenced node ends it.
                     self._outbox.say(asked.origin, ForwardAnswer(asked.number, told_of_fencing(done)))
             case ToolWrite(_, requests, user, program, force):
                 member.local_replica.write(effect, requests, now, user=user, client=program, force=force)
@@ -503,7 +503,7 @@ class Controller:
                 self._voters(nodes)
 
     def _voters(self, nodes: tuple[str, ...]) -> None:
-        """These nodes have a vote from now on."""
+        """Adopt a new list of voters and pass it to the cluster stack."""
         if nodes and nodes != self._member.cib.voters:
             self._member.cib.voters = nodes
             self._outbox.put(ToHeartbeat(NodeList(nodes)))
@@ -560,7 +560,7 @@ class Controller:
                 self._coordinator.finalize(now)
             case FsaAction.RECORD:
                 follower.serve_oneself(quorate=membership.quorum.quorate)
-                # Only now: a winner that nobody has confirmed has nothing that would speak for it.
+                # A winner ranks as acting DC in later elections only after the members have confirmed it.
                 election.standing = Candidacy(is_dc=True, served=len(self._coordinator.taking_part()))
                 if self._coordinator.record(now):
                     member.connections.joined(now)
@@ -575,7 +575,7 @@ class Controller:
             case FsaAction.REST:
                 self._coordinator.rest(now)
             case FsaAction.DEPART:
-                # A round that began now, by a timer that was set before, would concern nobody.
+                # Prevent a pending timer from starting another election round.
                 election.leave()
                 self._outbox.cancel(LEAVE_TIMER)
                 number = membership.view.number if membership.view is not None else 0
@@ -586,13 +586,13 @@ class Controller:
                 assert_never(action)
 
     def _begin_term(self) -> None:
-        """This node won the election."""
+        """Begin a term as DC after winning the election."""
         member = self._member
         assert member.membership.view is not None
         term = Term(member.membership.view.number, member.election.round, self._me)
         continuing = member.follower.served == self._handover.term != NO_TERM
         if not member.follower.accept_oneself(term):
-            # Another DC of this very round was accepted before the votes were counted.
+            # This node accepted another DC in the same round before it counted the votes.
             member.election.next_round("two winners in one round", self._now)
             return
         member.local_fencer.wants_history(member.membership.names, self._now)
@@ -605,7 +605,7 @@ class Controller:
         assert self._dc is not None, "only a DC does this"
         return self._dc.coordinator
 
-    # members
+    # Messages between controllers
 
     def _say(self, to: tuple[str, ...], message: PeerMessage) -> None:
         view = self._member.membership.view
@@ -658,7 +658,7 @@ class Controller:
             follower.refuse(sender, offer.term, "an offer")
             return
         if offer.term.round > election.round:
-            # Its round begins first: that ends what this node had to do with an earlier DC, offers included.
+            # Enter the offer's round first, which discards all state of the previous DC, including its offers.
             election.accept(offer.term.round, self._now)
             self._carry_out()
         if follower.judge_offer(sender, offer) is OfferVerdict.REFUSE:

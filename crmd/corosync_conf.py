@@ -1,7 +1,8 @@
-"""The cluster for programs that read corosync.conf, such as `pcs`: else they tell of one that does not exist.
+"""Generates a corosync.conf that describes the cluster for programs such as `pcs`.
 
-Debian's package has a file with a node of its own, which the names of ours would take for ill. Only such a file is
-replaced: a real one has an address that others can reach, and stays. Where Corosync is the engine, nothing is written.
+Debian's package ships an example with a placeholder node, which these programs would report as failed. Only such an
+example is replaced. A real configuration, recognised by a non-loopback address, is never touched. No file is written if
+Corosync is the cluster stack.
 """
 
 from __future__ import annotations
@@ -19,20 +20,20 @@ from ipc.note import Note
 from ipc.whole_files import replace_file
 
 PLACED = Path("/var/lib/pacekeeper/pacemaker-is-put-aside")
-"""While this exists, the machine is a node of ours, and the names of Corosync's and Pacemaker's programs are, too."""
+"""A marker file that exists while Pacekeeper's commands replace those of Corosync and Pacemaker on this machine."""
 FILE = Path("/etc/corosync/corosync.conf")
 _FIRST = (
     "# Written by Pacekeeper, which keeps it up to date, for programs that read this file. No cluster runs by it.\n"
 )
 _ADDRESS = re.compile(r"^\s*(?:ring\d_addr|bindnetaddr|mcastaddr):\s*(\S+)", re.MULTILINE)
 NAMELESS = "hacluster"
-"""What others are told where the option cluster-name is not set."""
+"""The cluster name that is reported if the cluster-name option is not set."""
 LOOK_S = 60.0
-"""So often it is looked whether a package has brought its own file, or a reader of it."""
+"""The interval for rechecking the file, because a package installation may replace it or create its directory."""
 
 
 class CorosyncConf:
-    """Keeps the file as the CIB is, where there may be one."""
+    """Keeps the generated corosync.conf in sync with the CIB."""
 
     def __init__(self, root: Path, deadtime_ms: int, note: Callable[[Note], None]) -> None:
         self._root, self._deadtime_ms, self._note = root, deadtime_ms, note
@@ -41,7 +42,7 @@ class CorosyncConf:
         self._changed = asyncio.Event()
 
     def follow(self, document: Document) -> None:
-        """The CIB is this one now."""
+        """Schedule a rewrite of the file if the CIB change affects its contents."""
         if document.version.configuration == self._version:
             return
         self._version = document.version.configuration
@@ -51,12 +52,12 @@ class CorosyncConf:
             self._changed.set()
 
     def retime(self, deadtime_ms: int, document: Document) -> None:
-        """The node goes on with another deadtime."""
+        """Update the file after a change of deadtime."""
         self._deadtime_ms, self._version = deadtime_ms, ()
         self.follow(document)
 
     async def run(self) -> None:
-        """Write what has changed, until cancelled."""
+        """Rewrite the file whenever it is outdated, until cancelled."""
         told = ""
         while True:
             with suppress(TimeoutError):
@@ -72,7 +73,7 @@ class CorosyncConf:
 
 
 def text_of(document: Document, deadtime_ms: int) -> str:
-    """What Corosync's own file would say of this cluster."""
+    """Return the corosync.conf text that describes this cluster."""
     members = [node for node in nodes(document) if node.kind == "member"]
     told = [f"ring0_addr: {node.uname}\n        name: {node.uname}\n        nodeid: {node.id}" for node in members]
     listed = "".join(f"    node {{\n        {lines}\n    }}\n" for lines in told)
@@ -86,7 +87,10 @@ def text_of(document: Document, deadtime_ms: int) -> str:
 
 
 def write(root: Path, text: str) -> None:
-    """Unless the machine is no node, has nobody who reads the file, or the file is somebody's. Raises OSError."""
+    """Write the generated corosync.conf, or raise `OSError`.
+
+    Do nothing if `PLACED` or /etc/corosync is missing, or if the existing file is a real configuration.
+    """
     path = root / FILE.relative_to("/")
     if not (root / PLACED.relative_to("/")).exists() or not path.parent.is_dir():
         return
@@ -99,7 +103,7 @@ def write(root: Path, text: str) -> None:
 
 
 def give_back(root: Path) -> None:
-    """The file is as it was before there was a node of ours. Raises OSError."""
+    """Remove the generated corosync.conf and restore the original, if any. Raise `OSError` on failure."""
     path = root / FILE.relative_to("/")
     with suppress(FileNotFoundError):
         if path.read_text(errors="replace").startswith(_FIRST):
@@ -110,7 +114,7 @@ def give_back(root: Path) -> None:
 
 
 def runs_no_cluster(text: str) -> bool:
-    """Whether a file with this text can be replaced without anybody's loss."""
+    """Return whether a corosync.conf is generated or only an example, and can therefore be replaced safely."""
     return text.startswith(_FIRST) or _is_nobodys(text)
 
 
@@ -119,7 +123,7 @@ def _aside(path: Path) -> Path:
 
 
 def _is_nobodys(text: str) -> bool:
-    """Whether there is nothing, or an example that no other machine could be meant by."""
+    """Return whether a corosync.conf is empty or contains only loopback addresses."""
     addresses = _ADDRESS.findall(text)
     return not text.strip() or (bool(addresses) and all(map(_is_loopback, addresses)))
 

@@ -1,1 +1,1 @@
-"""The process around the core: sockets, files, clocks, threads, and the processes beside it. No policy."""
+"""The controller's I/O shell: sockets, files, clocks, threads and child processes. It contains no cluster policy."""

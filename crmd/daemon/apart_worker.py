@@ -1,4 +1,4 @@
-"""The thread in which large documents are examined and read, so that the event loop goes on meanwhile."""
+"""Parses and validates large CIB documents in a thread, so that the event loop stays responsive."""
 
 import asyncio
 from collections.abc import Callable
@@ -9,16 +9,16 @@ from cib.replication.apart import ApartResult, ApartWork, work_apart
 
 
 class ApartWorker:
-    """Carries work out in its order. libxml2 reads and validates without Python's lock, so that this costs the event
-    loop little; the rest of the work gives the lock up every few milliseconds.
+    """Runs CIB parsing and validation jobs in order on one thread.
 
-    The queue is bounded by the replica: one examination, and one document that still counts, at a time.
+    libxml2 releases the GIL, and the remaining work yields it every few milliseconds. The replica bounds the queue by
+    requesting only one validation and one current document at a time.
     """
 
     def __init__(
         self, validator: Validator, post: Callable[[ApartResult], None], broken: Callable[[BaseException], None]
     ) -> None:
-        """`broken` hears of errors that the work should not have (defects)."""
+        """Create the worker. `post` receives results, and `broken` receives unexpected exceptions."""
         self._validator = validator
         self._post = post
         self._broken = broken
@@ -26,11 +26,11 @@ class ApartWorker:
         self._thread = ThreadPoolExecutor(max_workers=1, thread_name_prefix="apart")
 
     def put(self, work: ApartWork) -> None:
-        """Do this after what was put before; the result comes back through `post`."""
+        """Queue a job. Its result is delivered through `post`."""
         self._loop.run_in_executor(self._thread, work_apart, work, self._validator).add_done_callback(self._done)
 
     def close(self) -> None:
-        """Begin nothing any more; what is under way ends for nobody."""
+        """Cancel the queued jobs without waiting for the running one."""
         self._thread.shutdown(wait=False, cancel_futures=True)
 
     def _done(self, done: "asyncio.Future[ApartResult]") -> None:

@@ -1,4 +1,4 @@
-"""What is wrong with a node's configuration, before anything is started with it."""
+"""Checks a node's configuration files for errors before the node starts."""
 
 from cib.disk.start import file_errors
 from cib.document import Document
@@ -11,7 +11,7 @@ from ipc.directories import NodeDirectories
 
 
 class UnusableConfiguration(ValueError):
-    """The files can't be used; `lines` says why, one line for each problem."""
+    """Raised if the configuration files are invalid. `lines` has one message per problem."""
 
     def __init__(self, lines: list[str]) -> None:
         super().__init__("\n".join(lines))
@@ -19,7 +19,7 @@ class UnusableConfiguration(ValueError):
 
 
 def problems(directories: NodeDirectories, node: str) -> list[str]:
-    """Every error in ha.cf, haresources and cib.xml, one line each with the file and the line in it."""
+    """Return all errors in ha.cf, haresources and cib.xml, each with its file name and line number."""
     found: list[str] = []
     try:
         plan_of(directories, node)
@@ -29,8 +29,10 @@ def problems(directories: NodeDirectories, node: str) -> list[str]:
 
 
 def preview(directories: NodeDirectories, node: str) -> tuple[list[str], tuple[str, ...]]:
-    """What the first start would write into an empty CIB, in the shell's words, and the warnings. Raises
-    UnusableConfiguration."""
+    """Return the configuration that the first start would import, in crm syntax, and the import's warnings.
+
+    Raise `UnusableConfiguration` if the files are invalid.
+    """
     plan = plan_of(directories, node)
     if plan is None:
         return [], (f"{directories.config / 'haresources'}: no line to import",)
@@ -38,7 +40,7 @@ def preview(directories: NodeDirectories, node: str) -> tuple[list[str], tuple[s
 
 
 def plan_of(directories: NodeDirectories, node: str) -> ImportPlan | None:
-    """The import of the classic files, None without haresources. Raises UnusableConfiguration."""
+    """Return the import plan, or None without haresources. Raise `UnusableConfiguration` if the files are invalid."""
     try:
         return read_plan(directories.config, read_ha_cf_apart(directories.config, node))
     except (HaCfUnusable, ImportRefused) as error:
@@ -46,7 +48,7 @@ def plan_of(directories: NodeDirectories, node: str) -> ImportPlan | None:
 
 
 def cib_problems(directories: NodeDirectories) -> list[str]:
-    """Every error in cib.xml, one line each with the file and the line in it."""
+    """Return all errors in cib.xml, each with its file name and line number."""
     path = directories.cib / "cib.xml"
     try:
         content = path.read_bytes()

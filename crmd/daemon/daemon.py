@@ -1,7 +1,7 @@
-"""The controller's shell: sockets, files, the policy engine's process and the clocks around the core.
+"""The controller daemon, which connects the core to sockets, files, clocks and the scheduler process.
 
-It connects what happens to `Controller.handle` and performs what comes back. It decides nothing about the cluster; the
-only things that it brings in by itself are the import of the classic files and its own end.
+It passes events to `Controller.handle` and performs the returned effects. It makes no cluster decisions. Background
+tasks, such as the haresources import, use ordinary client requests.
 """
 
 import asyncio
@@ -114,18 +114,18 @@ from stonith.fencer import Fencer
 
 PROCESS = "crmd"
 WELCOME_S = 20.0
-"""How long the messaging layer may take to say who we are; without it there is nothing to control."""
+"""How long to wait for the cluster stack's `Welcome`, without which the controller cannot start."""
 MAX_BACKLOG = 10_000
-"""Events that may wait before tools' requests are refused; all other sources are bounded by their own protocols."""
+"""The event queue length above which client requests are rejected. Other event sources limit themselves."""
 STILL_HERE_S = 1.0
-"""How often the messaging layer, which supervises this process, is told that the event loop turns."""
+"""The interval between liveness messages to the supervisor."""
 CLOSE_S = 2.0
-"""How long the store and the tasks may take to finish at the end."""
+"""How long to wait at exit for the CIB store and the background tasks."""
 
 
 @dataclass(frozen=True, slots=True)
 class ControllerPlace:
-    """Where a controller lives: its directories, its log, and the CIB as its store had it."""
+    """The directories, log and CIB store that a controller uses."""
 
     directories: NodeDirectories
     log: NoteLog
@@ -133,7 +133,7 @@ class ControllerPlace:
 
 
 class ControllerDaemon:
-    """One life of a controller, from the messaging layer's Welcome to its end."""
+    """Runs a controller from the cluster stack's `Welcome` message until exit."""
 
     def __init__(self, place: ControllerPlace, welcome: Welcome) -> None:
         directories, log = place.directories, place.log
@@ -144,7 +144,7 @@ class ControllerDaemon:
         self._end: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._whole_xml: bytes | None = None
         self._parts: dict[str, bytes] = {}
-        """What users may read of this document, for as long as it is the same."""
+        """The ACL-filtered CIB for each user, cached until the CIB changes."""
         self._leaving = False
         self._heartbeat_gone = False
         inputs = InputFiles(directories.state / "pengine")
@@ -154,7 +154,7 @@ class ControllerDaemon:
         self._worker = PolicyWorker(self._whole_document, self._pump.post, log.note)
         self._inputs = InputWriter(inputs, log.note)
         self._decided_at = 0
-        """The wall clock in seconds that the policy engine was last told."""
+        """The Unix time that was passed to the last scheduler run."""
         machine = _machine_of(directories)
         self._persistence = Persistence(place.store, directories.cib, self._pump.post, log.note, self._broken, machine)
         self._apart = ApartWorker(separate_validator(), self._pump.post, self._broken)
@@ -219,7 +219,7 @@ class ControllerDaemon:
         )
         self._remote = RemotePort(welcome.node, log.note)
         self._authority = AuthorityFetch(directories.config, log.note)
-        has_no_ring = welcome.settings.engine != "corosync"  # else the cluster runs by that file
+        has_no_ring = welcome.settings.engine != "corosync"  # With Corosync, corosync.conf is the real configuration.
         deadtime_ms = welcome.settings.deadtime_ms
         self._for_others = CorosyncConf(machine, deadtime_ms, log.note) if machine and has_no_ring else None
         self._tools = ToolsProcess(log.note)
@@ -232,7 +232,7 @@ class ControllerDaemon:
         )
 
     async def serve(self, heartbeat: HeartbeatClient, said: "HeartbeatMessages", welcome: Welcome) -> int:
-        """Run until the node's life in the cluster is over; the exit code."""
+        """Run until the controller stops, and return the exit code."""
         self._heartbeat = heartbeat
         self._pump.start()
         self._pump.watch_for_pauses(welcome.settings.deadtime_ms)
@@ -274,7 +274,7 @@ class ControllerDaemon:
                 text = f"the controller ends without its disk or its workers, which did not finish within {CLOSE_S:g} s"
                 self._log.note(Note("warning", "close.timeout", text))
 
-    # what happens
+    # Events
 
     async def _listen_to_heartbeat(self, said: "HeartbeatMessages") -> None:
         async for message in said:
@@ -289,13 +289,13 @@ class ControllerDaemon:
         reason = "the messaging layer of this node died"
         self._log.note(Note("critical", "heartbeat.gone", reason))
         self._heartbeat_gone = True
-        # Whatever comes after it has other children; this process leaves when nothing runs here any more. In this
-        # order: what the messaging layer that died had asked for ends with it.
+        # A new heartbeat starts its own controller, so this one exits once all local resources have stopped.
+        # HeartbeatGone must come first, because it cancels any earlier stop request.
         self._pump.post(HeartbeatGone())
         self._pump.post(FromHeartbeat(StopRequested(reason)))
 
     async def _say_that_it_turns(self) -> None:
-        """Whoever supervises can't see from outside that an event loop hangs, nor what the CIB says of fencing."""
+        """Periodically report to the supervisor that the event loop is alive, along with the fencing settings."""
         while True:
             self._send_to_heartbeat(StillHere(self._core.fencing, self._core.counts_on_watchdogs, self._core.dc))
             await asyncio.sleep(STILL_HERE_S)
@@ -303,7 +303,8 @@ class ControllerDaemon:
     def _executor_ended(self) -> None:
         self._pump.post(ExecutorGone())
         if self._heartbeat_gone:
-            # It ended by itself, so everything is stopped; a new messaging layer waits for our end as well.
+            # The executor exits by itself only after stopping all resources. A new heartbeat also waits for this
+            # process.
             self._finish(exit_codes.OK)
 
     def _ask(self, client: int, request: ClientRequest, user: str, asker: Asker) -> None:
@@ -318,14 +319,14 @@ class ControllerDaemon:
         self._incidents.saw(event, effects, self._core.document, now)
         return effects
 
-    # what is asked of us
+    # Effects
 
     def _perform(self, effect: Effect) -> None:
         match effect:
             case ToHeartbeat(message):
                 self._send_to_heartbeat(message)
             case ToExecutor(Hello() as hello):
-                # lrmd takes orders from the process of this name; the core knows nothing of processes.
+                # lrmd accepts operations from the client with this process name, which the core does not know.
                 self._executor.send(replace(hello, client=PROCESS))
             case ToExecutor(message):
                 self._executor.send(message)
@@ -358,9 +359,9 @@ class ControllerDaemon:
                 self._decided_at = effect.at
                 self._worker.schedule(effect)
             case FencingRecorded():
-                pass  # alerts and incidents see it by themselves
+                pass  # Alerts and incidents observe this effect in `_handle`.
             case StopWorker():
-                pass  # it stays warm: this node may be DC again, and then every millisecond counts
+                pass  # Keep the scheduler running, so that a failover is fast if this node becomes DC again.
             case ToClient(client, reply):
                 if client == IMPORT_CLIENT:
                     self._import.answered(reply)
@@ -390,7 +391,7 @@ class ControllerDaemon:
                 assert_never(effect)
 
     def _follow(self) -> None:
-        """The CIB has changed."""
+        """Pass the changed CIB to the components that depend on its settings."""
         self._remote.follow(self._core.document.root.get)
         self._authority.follow(self._core.document)
         if self._for_others is not None:
@@ -408,10 +409,10 @@ class ControllerDaemon:
             text = f"a document of this node is too long for the others: {error} ({DOCUMENT_VARIABLE} changes that)"
             self._log.note(Note("error", "message.too_long", text))
 
-    # what others read
+    # CIB access for the client API
 
     def read(self, query: Request, user: str) -> bytes:
-        """XML of the replica, or of what the user may read of it, for the client API."""
+        """Return the XML that matches a query, filtered by the user's ACLs."""
         if query != _EVERYTHING:
             return read(self._core.document, query, Subject.of(user))
         if not self.limits(user):
@@ -421,25 +422,25 @@ class ControllerDaemon:
         return self._parts[user]
 
     def limits(self, user: str) -> bool:
-        """Whether access lists hold for the user, for the client API."""
+        """Return whether ACLs restrict the user."""
         return bool(user) and are_in_force(self._core.document, Subject.of(user))
 
     def part(self, user: str) -> Part | None:
-        """What goes with the document where access lists may hide something from the user, for the client API."""
+        """Return the information that accompanies a CIB if ACLs may hide parts of it from the user."""
         return part_for(self._core.document, Subject.of(user))
 
     def version(self) -> tuple[int, int, int]:
-        """Version of the replica."""
+        """Return the version of the local CIB."""
         version = self._core.document.version
         return (version.admin_epoch, version.epoch, version.num_updates)
 
     def _whole_document(self) -> bytes:
-        """The document as XML, made once for all who want the same version."""
+        """Return the whole CIB as XML, cached until it changes."""
         if self._whole_xml is None:
             self._whole_xml = self._core.document.to_compact_bytes()
         return self._whole_xml
 
-    # the end
+    # Errors and exit
 
     def _task(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         task = asyncio.create_task(work)
@@ -452,7 +453,7 @@ class ControllerDaemon:
             self._broken(error)
 
     def _broken(self, error: BaseException) -> None:
-        """A defect: this controller ends, and its supervisor starts another one."""
+        """Log an internal error and exit, so that the supervisor restarts the controller."""
         lines = "".join(traceback.format_exception(error))
         self._log.note(Note("critical", "defect", f"the controller ends because of a defect: {error!r}\n{lines}"))
         self._finish(exit_codes.SOFTWARE)
@@ -462,10 +463,11 @@ class ControllerDaemon:
         self._log.note(Note("critical", "client.defect", f"a tool's request caused a defect: {error!r}\n{lines}"))
 
     def loop_failed(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """What asyncio caught in a callback: a defect of the core or of this shell."""
+        """Handle an exception that asyncio caught. Anything except a shortage of system resources is fatal."""
         if is_shortage(context):
             text = f"a tool's connection has to wait: {context['exception']}"
-            self._counted.tell("files.short", Note("error", "files.short", text))  # asyncio says so many times
+            # asyncio repeats this error many times.
+            self._counted.tell("files.short", Note("error", "files.short", text))
             return
         self._broken(context.get("exception") or RuntimeError(context["message"]))
 
@@ -474,14 +476,14 @@ class ControllerDaemon:
             self._end.set_result(code)
 
     def reopen_logs(self) -> None:
-        """SIGHUP: the log file was renamed."""
+        """Reopen the log files after rotation, on SIGHUP."""
         reopen_output()
         self._worker.reopen_logs()
         self._remote.reopen_logs()
         self._tools.reopen_logs()
 
     def terminate(self) -> None:
-        """SIGTERM: end now; resources stay with the executor."""
+        """Exit immediately, on SIGTERM. Resources keep running under the executor."""
         self._finish(exit_codes.OK)
 
 
@@ -490,7 +492,7 @@ HeartbeatMessages = AsyncIterator[HeartbeatToController]
 
 
 def run(directories: NodeDirectories) -> int:
-    """Run the controller of the node whose directories these are; the exit code."""
+    """Run the controller with the given node directories and return its exit code."""
     follow_rotation()
     log = NoteLog()
     try:
@@ -506,7 +508,7 @@ def run(directories: NodeDirectories) -> int:
 
 
 def _take_lock(directories: NodeDirectories) -> FileIO:
-    """Hold run/crmd.lock, with our pid in it, while this process lives. Raises BlockingIOError."""
+    """Lock run/crmd.lock and write this process's PID to it. Raise `BlockingIOError` if it is already locked."""
     directories.run.mkdir(parents=True, exist_ok=True)
     file = (directories.run / "crmd.lock").open("ab", buffering=0)
     try:
@@ -549,7 +551,7 @@ async def _live(directories: NodeDirectories, log: NoteLog) -> int:
 
 
 def _machine_of(directories: NodeDirectories) -> Path | None:
-    """Nodes whose directories are elsewhere are for trying things out, and leave this machine's files alone."""
+    """Return the root for system files, or None for a test node with custom directories, which must not touch them."""
     return Path("/") if directories == NodeDirectories.from_environment({}) else None
 
 
@@ -557,12 +559,12 @@ def _open_store(directories: NodeDirectories) -> Store:
     """Read the CIB. Raises CibError, OSError."""
     machine = _machine_of(directories)
     store = open_store(machine, directories.cib, validate) if machine else Store.open(directories.cib, validate)
-    validate(store.document)  # reads the grammar now, so that the first change need not wait for it
+    validate(store.document)  # Load the schema now, so that it does not delay the first change.
     return store
 
 
 def _watch_children_by_pidfd() -> None:
-    """Without a thread for each child; later versions of Python do that by themselves."""
+    """Make asyncio wait for children with pidfds instead of one thread each, as Python 3.12 does by default."""
     if sys.version_info < (3, 12):
         watcher = asyncio.PidfdChildWatcher()
         watcher.attach_loop(asyncio.get_running_loop())

@@ -1,6 +1,6 @@
-"""Once a day the DC has every member ask its fencing devices, and tells of what got worse since the last time.
+"""Checks the fence devices from every member once a day, and sends alerts about new problems.
 
-A device that broke is found out when it is needed, unless somebody asks it before.
+The DC runs the check. Without it, a broken device would go unnoticed until a node had to be fenced.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from stonith.coverage import out_of_reach, troubles
 from stonith.messages import DeviceAnswer
 
 CHECK_CLIENT = -1
-"""The client number under which the daemon itself asks; connections are numbered from 1."""
+"""The internal client number of the daily check. Real connections are numbered from 1."""
 LONGEST_S = 600.0
-"""After so long members that have not answered are left out."""
+"""How long to wait for a member before skipping it."""
 NEVER = "never"
 
 
 class DailyCheck:
-    """Owns the questions that are open, and the day on which it was done last."""
+    """Schedules and runs the daily check of the fence devices."""
 
     def __init__(
         self,
@@ -37,7 +37,7 @@ class DailyCheck:
         note: Callable[[Note], None],
         clock: Callable[[], datetime] = lambda: datetime.now().astimezone(),
     ) -> None:
-        """`ask` sends a question the way that every client's goes; `clock` is the time of day where people live."""
+        """Create the check. `ask` submits a client request, `tell` sends alerts, and `clock` returns the local time."""
         self._now = now
         self._ask = ask
         self._tell = tell
@@ -48,14 +48,14 @@ class DailyCheck:
         self._done_on: date | None = None
 
     async def run(self) -> None:
-        """Look each minute whether it is time: the option, the clock and the DC may change meanwhile."""
+        """Run the check whenever it is due. Poll every minute, because the option, the clock and the DC can change."""
         while True:
             if self.is_due():
                 await self.check()
             await asyncio.sleep(60 - self._clock().second)
 
     def is_due(self) -> bool:
-        """Whether it is this node's to do now; said once a day."""
+        """Return whether this node must run the check now. This is true at most once a day."""
         state, document = self._now()
         options = cluster_options(document)
         at, now = OptionsInForce(options.values).text("fencing-check-time"), self._clock()
@@ -67,15 +67,15 @@ class DailyCheck:
         return True
 
     def answered(self, reply: ClientReply) -> None:
-        """A member's answer is here."""
+        """Deliver a member's reply to the waiting check."""
         waiting = self._open.pop(reply.id, None)
         if waiting is not None and not waiting.done():
             waiting.set_result(reply)
 
     async def check(self) -> None:
-        """Ask all members, and tell what got worse."""
+        """Check the devices from every member and report new problems."""
         answers: dict[str, tuple[DeviceAnswer, ...]] = {}
-        # One after the other, since most devices take one session at a time.
+        # Check sequentially, because most devices allow only one session at a time.
         for member in self._now()[0].members:
             match await self._question(member):
                 case FencingChecked(answers=told):
@@ -101,7 +101,7 @@ class DailyCheck:
             return Failed(0, 0, f"{member} did not answer within {LONGEST_S:g} s")
 
     def _events(self, answers: dict[str, tuple[DeviceAnswer, ...]]) -> list[AlertEvent]:
-        """One for each thing that got worse, and for each node that is out of reach by that."""
+        """Return an alert for each new problem and, if there is one, for each node that cannot be fenced."""
         events = [
             fencing_check_event(trouble.target or ",".join(trouble.members), trouble.sentence)
             for trouble in troubles(answers, only_new=True)

@@ -1,4 +1,4 @@
-"""The DC's look after a drill: asks its own controller what `DrillWatch` has to know, and does what that says."""
+"""Rolls back an abandoned live drill on the DC, by performing the steps that `DrillWatch` returns."""
 
 from __future__ import annotations
 
@@ -36,14 +36,14 @@ from ipc.note import Note
 from lrmd.agent_environment import base_environment
 
 UNDO_CLIENT = -3
-"""The client number under which the daemon itself asks; connections are numbered from 1."""
+"""The internal client number of the rollback. Real connections are numbered from 1."""
 LOOK_S = 2.0
 ANSWER_S = 30.0
 START_S = 60.0
 
 
 class DrillUndo:
-    """Owns the one question that is open."""
+    """Polls the state of a live drill and rolls the drill back if its command has died."""
 
     def __init__(
         self,
@@ -52,7 +52,7 @@ class DrillUndo:
         ask: Callable[[ClientRequest], None],
         note: Callable[[Note], None],
     ) -> None:
-        """`ask` sends a request the way that every client's goes."""
+        """Create the task. `ask` submits an ordinary client request to the controller."""
         self._directories = directories
         self._now = now
         self._ask = ask
@@ -62,7 +62,7 @@ class DrillUndo:
         self._open: asyncio.Future[ClientReply] | None = None
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Poll for an abandoned drill and roll it back, until cancelled."""
         watch = DrillWatch()
         while True:
             await asyncio.sleep(LOOK_S)
@@ -74,7 +74,7 @@ class DrillUndo:
                     await (self._start(seen.mark) if step is Undo.START else self._write(step, seen.mark))
 
     def answered(self, reply: ClientReply) -> None:
-        """The controller's answer is here."""
+        """Deliver the controller's reply to the pending request."""
         if self._open is not None and reply.id == self._last and not self._open.done():
             self._open.set_result(reply)
 

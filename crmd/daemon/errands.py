@@ -1,7 +1,7 @@
-"""What this node does because another one asks: run a command for root, look around, read out its incidents.
+"""Performs tasks for clients on other nodes: running a command for root, inspecting the node, or reading incidents.
 
-A command is run only where ha.cf lets it and the nodes' messages are encrypted. What came of it is kept for a while,
-since an answer is lost with the view that it was sent in, and is fetched in pieces, so that nothing else waits for it.
+Commands run only if ha.cf allows them and cluster traffic is encrypted. Their results are kept for a while, because a
+reply is lost if the membership changes. Output is fetched in chunks so that it does not delay other messages.
 """
 
 from __future__ import annotations
@@ -36,13 +36,13 @@ from lrmd.agent_environment import base_environment
 PIECE_BYTES = 256 * 1024
 OUTPUT_BYTES_MAX = 1 << 30
 ERRORS_BYTES = 16 * 1024
-"""The end of them is told."""
+"""The number of bytes returned from the end of a command's standard error."""
 RUNNING_MAX = 32
 KEPT_S = 60.0
-"""After the end of a command, or the last piece that was fetched."""
+"""How long a result is kept after the command exits or a chunk of its output is fetched."""
 _SIZE_S = 0.5
 _ORDINARY = ("/bin/sh", "-c", '{ echo 0 >/proc/self/oom_score_adj; } 2>/dev/null; cd 2>/dev/null; exec "$@"', "sh")
-"""The home directory is entered by the child: it may be on a server that hangs."""
+"""A wrapper that drops OOM protection and enters the home directory, which could block if it is on a file server."""
 
 
 @dataclass(slots=True)
@@ -54,7 +54,7 @@ class _Ran:
 
 
 class Errands:
-    """Answers each errand with one ErrandDone, given to `post`."""
+    """Runs tasks that other nodes requested, and posts exactly one `ErrandDone` for each."""
 
     def __init__(
         self,
@@ -74,13 +74,13 @@ class Errands:
         self._reading = asyncio.Lock()
 
     def begin(self, errand: DoErrand) -> None:
-        """Never waits."""
+        """Start a task without waiting for it."""
         task = asyncio.create_task(self._answer(errand))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
     def close(self) -> None:
-        """Nobody is answered any more; what runs is ended."""
+        """Cancel all tasks and kill running commands, without sending replies."""
         for task in (*self._tasks, *self._commands.values()):
             task.cancel()
 
@@ -144,7 +144,10 @@ class Errands:
         ran.out.close()
 
     async def _run(self, words: Sequence[str], given: bytes, limit_ms: int, environment: dict[str, str]) -> _Ran:
-        """Into files, which what it leaves in the background may hold open. Raises OSError."""
+        """Run a command, or raise `OSError`.
+
+        Output goes to files, because background children could hold a pipe open.
+        """
         self._running += 1
         out = tempfile.TemporaryFile()  # noqa: SIM115 - it is read later
         try:
@@ -168,7 +171,7 @@ class Errands:
 
 
 async def _until_its_end(process: asyncio.subprocess.Process, limit_ms: int, files: Sequence[IO[bytes]]) -> str:
-    """Why it was ended; empty: it has by itself."""
+    """Wait for the process, killing it if it exceeds the time or output limit. Return the reason if it was killed."""
     why = f"it was ended after {limit_ms / 1000:g} s"
     try:
         with suppress(TimeoutError):

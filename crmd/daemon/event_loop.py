@@ -1,4 +1,4 @@
-"""Feeds the core: events one by one in the order in which they came, timers, the wall clock, and pauses."""
+"""Delivers events to the controller's core in order, and generates timer, wall clock and pause events."""
 
 import asyncio
 import heapq
@@ -13,17 +13,17 @@ from ipc.units import Milliseconds
 
 EVENTS_PER_TURN = 64
 TURN_MS = 20
-"""After so many events, or so long, other tasks of the loop have their turn."""
+"""The pump yields to other asyncio tasks after this time or after `EVENTS_PER_TURN` events."""
 SLOW_MS = 50
-"""No event may take longer; one that does is noted, with its name."""
+"""An event that takes longer than this to process is logged."""
 WALL_STEP_MS = 500
-"""A change of the wall clock against the monotonic one that is worth telling."""
+"""The smallest step of the wall clock that is reported to the core."""
 _TICKS_PER_PAUSE = 4
 _TICK_S_MAX = 1.0
 
 
 def boottime_ms() -> Milliseconds:
-    """The monotonic clock that goes on while the machine sleeps."""
+    """Return the monotonic time in milliseconds, including time spent in suspend."""
     return Milliseconds(time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000)
 
 
@@ -33,9 +33,10 @@ def wall_ms() -> int:
 
 
 class Pump:
-    """Owns the queue of events and the timers of one core.
+    """The event queue and timers of one core.
 
-    `handle` is the core's door; `perform` is given every effect but timers, in order, before the next event is handled.
+    Each event is passed to `handle`. Its effects, except timers, are passed to `perform` in order before the next
+    event.
     """
 
     def __init__(
@@ -50,7 +51,7 @@ class Pump:
         self._clock = clock
         self._wall = wall
         self._queue: deque[Event | SetTimer] = deque()
-        """Events, and timers that were due when they were set: they mean "after what is here already"."""
+        """Pending events. A timer that is already due when it is set is queued too, so that it fires after them."""
         self._due: dict[str, Milliseconds] = {}
         self._heap: list[tuple[Milliseconds, str]] = []
         self._wall_offset: int | None = None
@@ -62,35 +63,35 @@ class Pump:
 
     @property
     def backlog(self) -> int:
-        """How many events wait to be handled."""
+        """The number of queued events."""
         return len(self._queue)
 
     def post(self, event: Event) -> None:
-        """Queue an event; it is handled soon."""
+        """Queue an event for the core."""
         self._queue.append(event)
         if not self._turn_planned:
             self._turn_planned = True
             asyncio.get_running_loop().call_soon(self._turn)
 
     def watch_for_pauses(self, longest_ms: int) -> None:
-        """From now on tell the core when this process did not run for longer than `longest_ms`."""
+        """Send the core a `Paused` event whenever this process stalls for longer than `longest_ms`."""
         self._pause_ms = longest_ms
         self._alive_at = self._clock()
 
     def start(self) -> None:
-        """Keep time from now on: timers, pauses, the wall clock. Needs a running loop."""
+        """Start processing timers, pauses and wall clock changes. Requires a running event loop."""
         self._turn()
 
     def stop(self) -> None:
-        """Handle nothing any more."""
+        """Stop processing events and timers."""
         self._stopped = True
         if self._wake is not None:
             self._wake.cancel()
 
     def _sleep(self) -> None:
-        """Nothing to do until an event comes, a timer is due, or the clocks are to be looked at.
+        """Schedule a wakeup for the next timer or clock check.
 
-        One that wakes us earlier than needed stays: planning anew after each event costs more than waking once in vain.
+        An earlier wakeup is left in place, because one needless wakeup costs less than rescheduling after every event.
         """
         loop = asyncio.get_running_loop()
         at = loop.time() + self._sleep_s()
@@ -130,7 +131,7 @@ class Pump:
         asyncio.get_running_loop().call_soon(self._turn)
 
     def _notice_time(self, now: Milliseconds) -> None:
-        """What time did behind our back goes first: what waits in the queue was meant for another moment."""
+        """Report clock steps and pauses to the core ahead of the queued events, which a pause may have made stale."""
         offset = self._wall() - now
         if self._wall_offset is None or abs(offset - self._wall_offset) >= WALL_STEP_MS:
             self._wall_offset = offset

@@ -1,4 +1,4 @@
-"""Keeps the policy engine's inputs without holding up the loop."""
+"""Saves scheduler inputs to disk without blocking the event loop."""
 
 import asyncio
 from collections.abc import Callable
@@ -7,11 +7,11 @@ from crmd.daemon.pe_inputs import InputFiles
 from ipc.note import Note
 
 MAX_WAITING = 8
-"""Documents that may wait for the disk; when it is slower than transitions come, some are not kept."""
+"""The maximum number of queued inputs. Further inputs are dropped if the disk cannot keep up."""
 
 
 class InputWriter:
-    """Writes one input after the other in a worker thread."""
+    """Writes scheduler inputs sequentially in a worker thread."""
 
     def __init__(self, files: InputFiles, note: Callable[[Note], None]) -> None:
         self._files = files
@@ -19,9 +19,9 @@ class InputWriter:
         self._waiting: asyncio.Queue[tuple[int, str, bytes, int, int]] = asyncio.Queue(MAX_WAITING)
 
     def keep(self, transition: int, severity: str, document: bytes, at: int, limit: int) -> None:
-        """Keep this document, which was decided about at this time (seconds), as the input of the transition.
+        """Queue a transition's scheduler input for saving.
 
-        `limit` is pe-input-series-max.
+        `at` is the Unix time of the scheduler run, and `limit` is pe-input-series-max.
         """
         if not limit:
             return
@@ -31,7 +31,7 @@ class InputWriter:
             self._note(Note("info", "pengine.input_skipped", f"the input of transition {transition} is not kept"))
 
     async def run(self) -> None:
-        """Write until cancelled."""
+        """Write queued inputs until cancelled."""
         while True:
             transition, severity, document, at, limit = await self._waiting.get()
             try:

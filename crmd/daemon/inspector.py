@@ -44,7 +44,7 @@ class Inspector:
 
 
 async def _run(module: str, question: bytes) -> Inspected:
-    """Use files in memory, so that a node with a full disk can still be inspected."""
+    """Run an inspection module. Its input and output are in-memory files, so that it works with a full disk."""
     with (
         os.fdopen(os.memfd_create("question"), "w+b") as given,
         os.fdopen(os.memfd_create("output"), "w+b") as out,

@@ -1,4 +1,4 @@
-"""A connection to another daemon of this node that is made again whenever it ends."""
+"""A connection to another local daemon that reconnects automatically."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -11,26 +11,27 @@ Incoming = TypeVar("Incoming")
 
 FIRST_PAUSE_S = 0.02
 LONGEST_PAUSE_S = 0.5
-"""Between two attempts to connect; the other daemon is being restarted, and every moment counts."""
+"""The maximum delay between connection attempts. It is short because recovery waits for the restarted daemon."""
 
 
 class Peer(Protocol[Out, In]):
-    """One connection, as the other package's client gives it."""
+    """The interface of a connection to another daemon."""
 
     def send(self, message: Out, /) -> None:
-        """Queue a message; never waits."""
+        """Queue a message without blocking."""
 
     def events(self) -> AsyncIterator[In]:
-        """What the other side says, until the connection ends."""
+        """Yield received messages until the connection closes."""
 
     def close(self) -> None:
-        """End the connection."""
+        """Close the connection."""
 
 
 class Link(Generic[Outgoing, Incoming]):
-    """Keeps one connection. What is sent while there is none is dropped: the core hears of the end, and asks anew.
+    """Maintains a connection to a local daemon.
 
-    `connected`, `received` and `gone` are called in the event loop, in that order for each connection.
+    Messages are dropped while it is disconnected. The core is notified of the disconnection and repeats its requests.
+    For each connection, the event loop calls `connected`, `received` and `gone` in that order.
     """
 
     def __init__(
@@ -47,7 +48,7 @@ class Link(Generic[Outgoing, Incoming]):
         self._peer: Peer[Outgoing, Incoming] | None = None
 
     def send(self, message: Outgoing) -> None:
-        """Send over the connection that there is, if any."""
+        """Send a message, or drop it if there is no connection."""
         if self._peer is not None:
             self._peer.send(message)
 

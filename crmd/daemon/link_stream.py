@@ -1,4 +1,4 @@
-"""One end of a link between a member and a remote machine: messages as frames over TLS, within bounds."""
+"""The framed TLS stream between a member and a remote node, with size and rate limits."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ from ipc.limits import MIB
 Incoming = TypeVar("Incoming")
 
 UNSENT_BYTES_MAX = 256 * MIB
-"""Who leaves more unread loses the link."""
+"""The connection is dropped if the peer leaves more than this many bytes unread."""
 LINGER_S = 0.2
-"""Closed while the other end still sends, a connection is reset, and the last words may be lost with it."""
+"""The delay before closing. Closing while the peer still sends causes a TCP reset, which can lose final messages."""
 SHUTDOWN_S = 2.0
 BURST = 2000
 EACH_SECOND = 500
-"""Messages that are taken from an end that is not trusted; it waits with the rest."""
+"""The number of messages per second accepted from an untrusted peer. Further messages are delayed."""
 BYTES_OF_ONE = 16 * 1024
-"""A longer message counts as several."""
+"""The rate limit charges one additional message for each block of this size."""
 AT_ONCE = 64
 PAUSE_S = 0.005
 _OUTSIDE_VALIDITY = (9, 10)
@@ -35,10 +35,13 @@ _OUTSIDE_VALIDITY = (9, 10)
 
 
 class LinkStream(asyncio.Protocol, Generic[Incoming]):
-    """Gives nothing before `begin` and nothing after `close`; `ended` is called once, and not after `close`."""
+    """One end of a message stream between a member and a remote node.
+
+    Callbacks run only between `begin` and `close`, and `ended` is called at most once.
+    """
 
     def __init__(self, decode: Callable[[bytes], Incoming], frame_bytes_max: int, *, paced: bool) -> None:
-        """`decode` raises ValueError or msgspec.DecodeError for what ends the link."""
+        """Create the stream. The connection is dropped if `decode` raises `ValueError` or `msgspec.DecodeError`."""
         self._decode = decode
         self._frames = FrameReader(frame_bytes_max)
         self._paced = paced
@@ -55,23 +58,23 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
         self._closed = False
 
     def begin(self, received: Callable[[Incoming], None], ended: Callable[[str], None]) -> None:
-        """The other end is who it should be."""
+        """Start delivering messages. Call this only after authenticating the peer."""
         self._received, self._ended = received, ended
         self._give()
 
     @property
     def certificate(self) -> bytes:
-        """What the other end has shown, as DER."""
+        """The peer's certificate in DER format."""
         tls = self._transport.get_extra_info("ssl_object")
         return bytes(tls.getpeercert(binary_form=True) or b"") if tls is not None else b""
 
     @property
     def queued_bytes(self) -> int:
-        """How much waits for the other end to read it."""
+        """The number of bytes waiting to be sent."""
         return 0 if self._closed or self._lost else sum(map(len, self._unsent)) + self._in_transport()
 
     def send(self, message: msgspec.Struct) -> None:
-        """Queue a message; those of one turn of the event loop leave together. Raises FrameTooLarge."""
+        """Queue a message, or raise `FrameTooLarge`. Messages from one event loop iteration are sent together."""
         if self._closed or self._lost:
             return
         if not self._unsent:
@@ -79,7 +82,7 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
         self._unsent.append(encode_frame(msgspec.msgpack.encode(message)))
 
     def close(self) -> None:
-        """End it after what was sent."""
+        """Close the connection after sending the queued messages."""
         if not self._closed:
             self._flush()
             self._closed = True
@@ -87,11 +90,11 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
             self._loop.call_later(LINGER_S, self._transport.close)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """The handshake is over."""
+        """Store the transport once the TLS handshake has completed."""
         self._transport = cast("asyncio.Transport", transport)
 
     def data_received(self, data: bytes) -> None:
-        """More of the stream."""
+        """Split received data into frames and deliver the messages."""
         if self._closed:
             return
         self._has_received = True
@@ -102,7 +105,7 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
         self._give()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """What came before is still given."""
+        """Deliver the messages that were already received, then report the disconnection."""
         reason = trouble_of(exc) if exc is not None else "the other end has closed the link"
         if not self._has_received:  # In TLS 1.3, this is how a client learns that its certificate was rejected.
             reason += " (it sent nothing and may have rejected the certificate; check its clock and its log)"
@@ -161,13 +164,13 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
 
 
 def without_delay(connection: socket.socket) -> None:
-    """Prepare a socket for a link: an order must not wait for the acknowledgement of a beat."""
+    """Make a socket non-blocking and set TCP_NODELAY, so that a request never waits for a keepalive's ACK."""
     connection.setblocking(False)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 
 def trouble_of(error: BaseException) -> str:
-    """For people: why a connection has failed."""
+    """Return a readable description of a connection error."""
     if isinstance(error, ssl.SSLCertVerificationError) and error.verify_code in _OUTSIDE_VALIDITY:
         now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
         return f"TLS: {error.verify_message}. Check this machine's clock, which shows {now}"

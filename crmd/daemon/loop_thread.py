@@ -1,4 +1,4 @@
-"""A thread for work that would block the event loop, whose results come back with the least of switching to and fro."""
+"""A worker thread for blocking calls that returns results to the event loop with minimal latency."""
 
 import asyncio
 import os
@@ -12,15 +12,14 @@ _Result = TypeVar("_Result")
 
 
 class LoopThread:
-    """Does one thing after the other.
+    """Runs blocking jobs sequentially in one thread.
 
-    Python lets one thread run at a time. An executor still tidies up after it has told the event loop of a result, for
-    which the loop, awake at once, has to wait; here that is the last thing before the thread sleeps. A change of the
-    configuration, which waits for the disks of several nodes, takes a twentieth less so.
+    A `ThreadPoolExecutor` still holds the GIL for cleanup after it wakes the event loop. This thread wakes the loop
+    just before it sleeps, which makes a replicated configuration change about 5% faster.
     """
 
     def __init__(self, name: str) -> None:
-        """Begins at once; needs a running loop. The process does not wait for the thread at its end."""
+        """Start the thread, which does not delay process exit. Requires a running event loop."""
         self._loop = asyncio.get_running_loop()
         self._work: SimpleQueue[Callable[[], Callable[[], None]] | None] = SimpleQueue()
         self._ended: deque[Callable[[], None]] = deque()
@@ -31,7 +30,7 @@ class LoopThread:
     def put(
         self, work: Callable[[], _Result], ended: Callable[[_Result], None], broken: Callable[[BaseException], None]
     ) -> None:
-        """Do this after what was put before. In the loop `ended` hears what it returned, or `broken` what it raised."""
+        """Queue a job. The event loop then calls `ended` with its result or `broken` with its exception."""
 
         def carry_out() -> Callable[[], None]:
             try:
@@ -44,7 +43,7 @@ class LoopThread:
         self._work.put(carry_out)
 
     async def do(self, work: Callable[[], _Result]) -> _Result:
-        """Do this after what was put before, and return what it returns."""
+        """Queue a job and wait for its result."""
         done: asyncio.Future[_Result] = self._loop.create_future()
 
         def ended(result: _Result) -> None:
@@ -59,7 +58,7 @@ class LoopThread:
         return await done
 
     def close(self) -> None:
-        """Do nothing more than what was put, and tell nobody of it."""
+        """Stop the thread after the queued jobs, and discard their results."""
         self._work.put(None)
         self._loop.remove_reader(self._bell)
 

@@ -1,4 +1,4 @@
-"""Finds remote machines by their names. A name service that is slow or away must not get them fenced."""
+"""Resolves and caches the host names of remote nodes, so that a DNS outage does not get them fenced."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from cib.configuration import MachineAddress
 from crmd.daemon.link_stream import without_delay
 
 KNOWN_S = 0.3
-"""How long an answer is waited for where there is an earlier one."""
+"""How long to wait for name resolution before using a cached address."""
 NEXT_S = 0.5
-"""How long an address is tried where there is another."""
+"""The connection timeout for an address if there are more addresses to try."""
 Found = list[tuple[socket.AddressFamily, tuple[Any, ...]]]
 
 
 class MachineAddresses:
-    """Owns the last answer for each name, and at most one question, in a thread for which nothing else waits."""
+    """Caches the addresses of each host name. At most one lookup per name runs, in its own daemon thread."""
 
     def __init__(self) -> None:
         self._known: dict[MachineAddress, Found] = {}
         self._asking: dict[MachineAddress, asyncio.Future[str]] = {}
 
     async def connect(self, address: MachineAddress) -> socket.socket:
-        """A TCP connection. Raises OSError."""
+        """Open a TCP connection to a remote node, or raise `OSError`."""
         *others, last = await self._find(address)
         for found in others:
             with contextlib.suppress(OSError):

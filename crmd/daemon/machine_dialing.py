@@ -1,4 +1,4 @@
-"""Makes a link to a remote machine, and finds out whether it is the one that the configuration names."""
+"""Opens a TLS connection to a remote node and verifies its certificate against the configuration."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from crmd.remote_access.machines import DIRECTORY, MEMBER, fingerprint, member_c
 from crmd.serving.machine_words import FRAME_BYTES_MAX, Said, decode_from_machine
 
 BEGUN_IN_A_TURN = 4
-"""Handshakes, in one turn of the event loop. A hundred at once would all end late, and leave no turn to the core."""
+"""The number of handshakes started per event loop iteration. Too many at once would starve the core."""
 _PACEMAKER = "has 'pacekeeper' installed in the place of Pacemaker's 'pacemaker-remote'"
 
 
 class Stranger(Exception):
-    """Trying again is of no use; the text says what to do."""
+    """The remote node could not be authenticated, and retrying will not help. The message explains the fix."""
 
 
 class MachineDialing:
-    """Owns the TLS context, which is made anew when its files have changed."""
+    """Connects to remote nodes, reloading the TLS context whenever the certificate files change."""
 
     def __init__(self, config: Path) -> None:
         self._config = config
@@ -32,7 +32,10 @@ class MachineDialing:
         self._context: tuple[list[int], ssl.SSLContext] | None = None
 
     async def dial(self, node: str, address: MachineAddress, certificate: str) -> LinkStream[Said]:
-        """A link that has not begun; `certificate` is the node's fingerprint. Raises Stranger, OSError."""
+        """Connect to a remote node and return the stream, on which the caller must call `begin`.
+
+        `certificate` is the expected fingerprint. Raise `Stranger` if authentication fails, or `OSError`.
+        """
         remedy = f"enter 'crm cluster add --remote {node}' on a node, and the line that it prints on that machine"
         if not certificate:
             raise Stranger(f"the cluster knows no certificate of {node}: {remedy}, once it {_PACEMAKER}")
@@ -74,9 +77,10 @@ class MachineDialing:
 
 
 def _is_other_program(error: ssl.SSLError) -> bool:
-    """Ours never refuses a handshake before it has shown its certificate, and speaks nothing but TLS 1.3.
+    """Return whether a handshake error shows that the server is not Pacekeeper's `remoted`.
 
-    Pacemaker's knows only pre-shared keys, and ends the handshake with TLS's own goodbye.
+    `remoted` uses only TLS 1.3 and never rejects a handshake before presenting its certificate. Pacemaker's daemon
+    supports only pre-shared keys and closes the handshake with a TLS alert.
     """
     reason = getattr(error, "reason", None) or ""
     return isinstance(error, ssl.SSLZeroReturnError) or any(word in reason for word in ("ALERT", "VERSION", "PROTOCOL"))

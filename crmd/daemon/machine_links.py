@@ -1,6 +1,6 @@
-"""The links of this member to remote machines: performs what the core wants of them, and tells it what they say.
+"""Performs the network I/O between this member's core and its remote nodes.
 
-Two things go over them that no core sees: requests of the machine's tools, and values that are kept in files.
+Two kinds of traffic bypass the core: requests from tools on a remote node, and secret resource parameters.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class _Open:
 
 
 class MachineLinks:
-    """Invariant: nothing is told of a link after its CloseLink or its LinkEnded."""
+    """Manages the streams to remote nodes. No event is posted for a link after its `CloseLink` or `LinkEnded`."""
 
     def __init__(
         self,
@@ -48,7 +48,7 @@ class MachineLinks:
         serve: Serve,
         broken: Callable[[BaseException], None],
     ) -> None:
-        """`serve` answers a tool on a machine; `broken` is told of a defect."""
+        """Create the manager. `serve` handles tools on remote nodes, and `broken` receives unexpected exceptions."""
         self._directories = directories
         self._document = document
         self._post = post
@@ -60,7 +60,7 @@ class MachineLinks:
         self._certificates_of: tuple[int, int] | None = None
 
     def perform(self, effect: OpenLink | OverLink | CloseLink) -> None:
-        """Never waits."""
+        """Open a link, send on it or close it, without blocking."""
         match effect:
             case OpenLink(link):
                 self._open[link] = _Open(asyncio.create_task(self._dial(effect)))
@@ -72,11 +72,11 @@ class MachineLinks:
                 self._drop(link)
 
     def replaced(self) -> None:
-        """The CIB is another document, whatever its version says."""
+        """Invalidate the cached certificates after the CIB was replaced, even if its version is the same."""
         self._certificates_of = None
 
     def close(self) -> None:
-        """End all; the machines go on with what they run."""
+        """Close all links. Resources on the remote nodes keep running."""
         for link in list(self._open):
             self.perform(CloseLink(link))
 
@@ -89,7 +89,7 @@ class MachineLinks:
         return self._certificates.get(node, "")
 
     async def _dial(self, effect: OpenLink) -> None:
-        # Most clusters have no such machine, and their controllers start without it.
+        # Imported on demand, because most clusters have no remote nodes.
         from crmd.daemon.machine_dialing import MachineDialing, Stranger  # noqa: PLC0415
 
         link = effect.link
@@ -127,7 +127,10 @@ class MachineLinks:
         entry.stream.send(message)
 
     def _secrets_for(self, operation: Operation) -> Secrets:
-        """One that this member lacks is left out: the executor there says so in the result."""
+        """Return the operation's secret parameters.
+
+        Missing secrets are omitted, and the remote executor reports them.
+        """
         resource, values = operation.secrets_of or operation.resource, {}
         for name in (name for name, value in operation.parameters.items() if value == MARK):
             with contextlib.suppress(NoSecret):

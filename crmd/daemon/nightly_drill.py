@@ -1,6 +1,6 @@
-"""Each night the DC has every loss foretold, by a process that gives way to all others, and tells of what got worse.
+"""Simulates failures every night in a low-priority process on the DC, and sends an alert about new risks.
 
-The other members fetch the answers from it. So the next DC knows what to compare with, and whether it has been done.
+The other members fetch the result, so that a new DC has a baseline and knows whether the drill has already run.
 """
 
 from __future__ import annotations
@@ -32,17 +32,17 @@ from ipc.module_command import child_command
 from ipc.note import Note
 
 DRILL_CLIENT = -2
-"""The client number under which the daemon asks other members for theirs."""
+"""The internal client number for fetching drill results from other members."""
 LATE_MAX = timedelta(hours=3)
-"""So long after its time one that was missed is made up for."""
+"""A missed drill still runs if it is overdue by no more than this."""
 BUSY_MAX = timedelta(minutes=30)
-"""So long it waits for a cluster that has something to do: what is on its way would be left out."""
+"""How long to wait for the cluster to become idle, because the drill ignores actions in progress."""
 LONGEST_S = 1800.0
 ANSWER_S = 30.0
 
 
 class NightlyDrill:
-    """Owns the last drill that this node knows of, and the process that makes the next one."""
+    """Schedules the nightly drill and holds the latest known result."""
 
     def __init__(
         self,
@@ -54,29 +54,32 @@ class NightlyDrill:
         clock: Callable[[], datetime] = lambda: datetime.now().astimezone(),
         command: Sequence[str] = (),
     ) -> None:
-        """`ask` sends a question the way that every client's goes; `command` starts another process, for tests."""
+        """Create the task.
+
+        `ask` submits a client request, and tests can pass `command` to replace the drill process.
+        """
         self._directory, self._now, self._ask, self._tell, self._note = directory, now, ask, tell, note
         self._clock, self._began = clock, clock()
         self._command = list(command) or child_command("crmsh.tools.nightly_drill")
         self._last: Drilled | None = None
         self._tried: datetime | None = None
-        """The time of the one that was begun here last: one that fails is not repeated."""
+        """The scheduled time of the last drill that this node started. A failed drill is not retried."""
         self._asked = 0
         self._waiting: asyncio.Future[ClientReply] | None = None
 
     async def run(self) -> None:
-        """Look each minute whether it is time: the option, the clock and the DC may change meanwhile."""
+        """Run the drill whenever it is due. Poll every minute, because the option, the clock and the DC can change."""
         while True:
             await asyncio.sleep(60 - self._clock().second)
             await self.look()
 
     def due(self) -> datetime | None:
-        """The time of the drill that this node knows nothing of yet; None: there is none."""
+        """Return the scheduled time of a due drill for which this node has no result, or None."""
         now = self._clock()
         try:
             hour, minute = OptionsInForce(cluster_options(self._now()[1]).values).text("drill-time").split(":")
             at = now.replace(hour=int(hour), minute=int(minute), second=0, microsecond=0)
-        except (ValueError, OverflowError):  # never
+        except (ValueError, OverflowError):  # drill-time=never
             return None
         at -= timedelta(days=at > now)
         last = newest_drill([self._last], int(now.timestamp()))
@@ -84,7 +87,7 @@ class NightlyDrill:
         return None if is_done or now - at > LATE_MAX else at
 
     async def look(self) -> None:
-        """Do what is due: as DC the drill, else fetch it."""
+        """If a drill is due, run it on the DC, or fetch its result on any other member."""
         if self.due() is None:
             return
         await self._learn(await asyncio.to_thread(kept_drill, self._directory), is_kept=True)
@@ -96,13 +99,13 @@ class NightlyDrill:
         elif state.idle or self._clock() - at >= BUSY_MAX:
             for member in state.members:
                 await self._learn(await self._of_member(member) if member != state.node else None)
-            # A cluster that was set up after that time has missed nothing.
+            # A cluster that was created after the scheduled time has not missed a drill.
             if self.due() == at and (self._last is not None or self._began < at + timedelta(minutes=1)):
                 self._tried = at
                 await self._drill()
 
     def answered(self, reply: ClientReply) -> None:
-        """A member's answer is here."""
+        """Deliver a member's reply to the pending request."""
         if reply.id == self._asked and self._waiting is not None and not self._waiting.done():
             self._waiting.set_result(reply)
 
@@ -134,7 +137,7 @@ class NightlyDrill:
             return
         state = self._now()[0]
         if state.dc != state.node or not state.quorate:
-            self._tried = None  # it is of a cluster in the middle of a change, and the next DC's to do
+            self._tried = None  # The cluster changed during the drill, so the next DC repeats it.
             return
         if found.alert:
             self._note(Note("warning", "drill.worse", f"the nightly drill found that {found.alert}"))
@@ -145,7 +148,7 @@ class NightlyDrill:
         await self._keep(found)
 
     async def _foretold(self) -> Drilled | str:
-        """What the process has found, or why it has not."""
+        """Run the drill process and return its result or an error message."""
         out, error = await run_job(self._command, msgspec.json.encode(self._last), LONGEST_S)
         return await asyncio.to_thread(drilled_in, out) or error
 

@@ -1,4 +1,4 @@
-"""What the policy engine was given for each transition, kept as files that can be replayed (crm_simulate -x)."""
+"""Stores each transition's scheduler input in a file that `crm_simulate -x` can replay."""
 
 import bz2
 import os
@@ -15,17 +15,16 @@ _OLD_TIME = re.compile(rb' execution-date="[^"]*"')
 
 
 def as_input(document: bytes, at: int) -> bytes:
-    """Return a document with what a replay must know: the time that the decision went by, and whose rules it follows.
+    """Add the execution date and feature set that a replay needs to a CIB. Other XML is returned unchanged.
 
-    Without a feature set Pacemaker takes a document for one from before 2013, and does not see its fail counts. What is
-    no `cib` element stays as it is.
+    Without a feature set, Pacemaker treats the CIB as older than 2013 and ignores its fail counts.
     """
     start = _START.match(document)
     if start is None:
         return document
     end = document.find(b">", start.end())
     head = _OLD_TIME.sub(b"", document[start.end() : end])
-    head = head.replace(b'"%s"' % WITH_REMOTE_NODES.encode(), b'"%s"' % FEATURE_SET.encode())  # no Pacemaker has it
+    head = head.replace(b'"%s"' % WITH_REMOTE_NODES.encode(), b'"%s"' % FEATURE_SET.encode())  # Unknown to Pacemaker.
     added = b' execution-date="%d"' % at
     if b" crm_feature_set=" not in head:
         added += b' crm_feature_set="%s"' % FEATURE_SET.encode()
@@ -33,18 +32,18 @@ def as_input(document: bytes, at: int) -> bytes:
 
 
 class InputFiles:
-    """state/pengine: pe-input-N.bz2 and pe-error-N.bz2, where N is the number of the transition.
+    """The files pe-input-N.bz2 and pe-error-N.bz2 in state/pengine, where N is the transition number.
 
-    They are for people who look for causes, so a crash may lose the last one.
+    They are only used for troubleshooting, so it is acceptable that a crash loses the latest one.
     """
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         self._kept: dict[str, deque[Path]] = {}
-        """By their kind, oldest first."""
+        """The saved files of each kind, oldest first."""
 
     def last_number(self) -> int:
-        """The highest that there is; 0: none."""
+        """Return the highest saved transition number, or 0 if there is none."""
         try:
             return max(
                 (int(found[1]) for name in os.listdir(self._directory) if (found := _NAME.match(name))), default=0
@@ -53,13 +52,13 @@ class InputFiles:
             return 0
 
     def keep(self, number: int, document: bytes, kind: str, at: int, limit: int) -> Path:
-        """Write the document that was decided about at this time (seconds), and return the file. Raises OSError.
+        """Save the input of the scheduler run at Unix time `at` and return its path, or raise `OSError`.
 
-        Of a kind the newest `limit` files stay; with a negative one all do.
+        The newest `limit` files of each kind are kept. A negative limit keeps all files.
         """
         make_directory(self._directory, 0o750)
         if kind not in self._kept:
-            # Not by their numbers, which earlier versions have given again and again.
+            # Sort by time, because earlier releases reused the numbers.
             found = self._directory.glob(f"pe-{kind}-*.bz2")
             self._kept[kind] = deque(sorted(found, key=lambda each: (each.stat().st_mtime_ns, len(each.name), each)))
         path, kept = self._directory / f"pe-{kind}-{number}.bz2", self._kept[kind]
@@ -69,6 +68,6 @@ class InputFiles:
         kept.append(path)
         while 0 <= limit < len(kept):
             kept.popleft().unlink(missing_ok=True)
-        # Where a version that is gone back to goes on.
+        # After a downgrade, the earlier release continues from this number.
         (self._directory / f"pe-{kind}.last").write_text(f"{number + 1}\n", encoding="ascii")
         return path

@@ -1,4 +1,4 @@
-"""The policy engine's process: kept warm, fed with the document and its patches, started again when it dies."""
+"""Keeps the scheduler process running and sends it the CIB and its patches."""
 
 import asyncio
 import contextlib
@@ -29,22 +29,20 @@ from pengine.wire import (
 from pengine.wire import Schedule as Question
 
 WORK_LIMIT_S = 120.0
-"""A worker that needs longer for one answer is taken to hang, and is killed."""
+"""The scheduler is considered hung, and is killed, if one run takes longer than this."""
 BACKLOG_BYTES_MAX = MAX_FRAME_BYTES
-"""More than this waiting in the pipe means that patches come faster than they are used: the document is loaded anew
-when it is needed."""
+"""If more bytes than this wait in the pipe, patches are dropped and the whole CIB is sent before the next run."""
 FIRST_PAUSE_S = 0.05
 LONGEST_PAUSE_S = 5.0
 _READ_BYTES = 256 * 1024
 
 
 class PolicyWorker:
-    """Answers each `schedule` with exactly one Scheduled or ScheduleFailed, given to `post`.
+    """Manages the scheduler process, and posts exactly one `Scheduled` or `ScheduleFailed` per `schedule` call.
 
-    The worker's document is that of the controller at the moment of `schedule`: it is loaded once, and follows by
-    patches; whatever breaks that chain makes it loaded again before the next schedule. With each question goes what
-    tells the worker whether its document is the right one: the version, and the digest of the configuration, which the
-    controller knows anyway.
+    The scheduler loads the CIB once and then applies patches. If the chain of patches breaks, the CIB is sent again
+    before the next run. Each request carries the CIB version and configuration digest, so the scheduler can verify its
+    copy.
     """
 
     def __init__(
@@ -55,7 +53,10 @@ class PolicyWorker:
         command: Sequence[str] | None = None,
         work_limit_s: float = WORK_LIMIT_S,
     ) -> None:
-        """`document` gives the controller's document as XML; `command` starts another worker than ours, for tests."""
+        """Create the manager.
+
+        `document` returns the CIB as XML, and tests can pass `command` to replace the process.
+        """
         self._command = list(command) if command is not None else child_command("pengine")
         self._work_limit_s = work_limit_s
         self._document = document
@@ -64,14 +65,14 @@ class PolicyWorker:
         self._process: asyncio.subprocess.Process | None = None
         self._loaded = False
         self._patches: list[ApplyPatch] = []
-        """What the worker has not been told yet of this turn of the event loop."""
+        """The unsent patches from the current event loop iteration."""
         self._outstanding: deque[ToPolicyEngine] = deque()
-        """What is not answered, oldest first; all were sent if there is a process."""
+        """The unanswered requests, oldest first. They have all been sent if the process is running."""
         self._limit: asyncio.TimerHandle | None = None
         self._looking: asyncio.Future[Seen | None] | None = None
 
     async def run(self) -> None:
-        """Keep a worker until cancelled."""
+        """Run the scheduler process and restart it when it exits, until cancelled."""
         pause_s = FIRST_PAUSE_S
         try:
             while True:
@@ -83,13 +84,13 @@ class PolicyWorker:
                 await _reap(self._process)
 
     def reopen_logs(self) -> None:
-        """The file that the worker's error output goes to was renamed."""
+        """Make the scheduler process reopen its log file after rotation."""
         if self._process is not None:
             with contextlib.suppress(ProcessLookupError):
                 self._process.send_signal(signal.SIGHUP)
 
     def schedule(self, wanted: ToPolicyEngine) -> None:
-        """Ask for the graph of the document as it is now."""
+        """Request a transition graph for the current CIB."""
         self._outstanding.append(wanted)
         if self._process is not None:
             self._send_schedule(wanted)
@@ -97,7 +98,7 @@ class PolicyWorker:
                 self._watch_the_next()
 
     async def look(self, request: Look | Trace) -> Seen | None:
-        """Ask about services or causes. Returns None while there is no worker, or while it has a decision to make."""
+        """Query service states or causes. Return None if the scheduler is not running or is computing a transition."""
         if self._process is None or self._outstanding:
             return None
         self._bring_up_to_date()
@@ -112,8 +113,7 @@ class PolicyWorker:
             self._forget()
 
     def patched(self, patch: Patch) -> None:
-        """The document changed by this patch. The worker hears of it after this turn of the event loop: whoever made
-        the change waits for an answer, the worker for a question."""
+        """Queue a CIB patch for the scheduler. It is sent later, so that it does not delay the reply to the writer."""
         if not self._loaded:
             return
         if not self._patches:
@@ -121,7 +121,7 @@ class PolicyWorker:
         self._patches.append(ApplyPatch(patch, time.time_ns() // 1_000_000))
 
     def _pass_on(self) -> None:
-        """Send the patches that wait."""
+        """Send the queued patches."""
         patches, self._patches = self._patches, []
         if not patches or not self._loaded or self._process is None or self._process.stdin is None:
             return
@@ -131,16 +131,16 @@ class PolicyWorker:
         self._send(*patches)
 
     def replaced(self) -> None:
-        """The document is another one."""
+        """Invalidate the scheduler's copy after the CIB was replaced."""
         self._forget()
 
     def _forget(self) -> None:
-        """What the worker has is worth nothing: the document is loaded before the next question."""
+        """Mark the scheduler's CIB as stale, so that it is sent again before the next request."""
         self._loaded = False
         self._patches.clear()
 
     async def _one_life(self) -> bool:
-        """Start a worker and listen until it ends; whether it answered anything."""
+        """Start the scheduler process and read its replies until it exits. Return whether it replied at all."""
         pipe = asyncio.subprocess.PIPE
         try:
             with rotation_waits():
@@ -210,7 +210,7 @@ class PolicyWorker:
         self._process.stdin.write(b"".join(encode_frame(encode_request(message)) for message in messages))
 
     def _watch_the_next(self) -> None:
-        """The worker may be busy with one answer for WORK_LIMIT_S."""
+        """Restart the timeout for the oldest unanswered request."""
         if self._limit is not None:
             self._limit.cancel()
         self._limit = None
@@ -229,10 +229,10 @@ class PolicyWorker:
 
 
 async def _reap(process: asyncio.subprocess.Process) -> int:
-    """Kill it, if it still runs, and return its exit code.
+    """Kill the process if it is still running, and return its exit code.
 
-    What it wrote last is read away: `wait` returns only when the pipes have ended, and asyncio stops reading a pipe
-    when nobody takes what it has read.
+    Its remaining output must be drained. `wait` returns only after the pipes close, and asyncio stops reading a pipe
+    whose buffer is full.
     """
     with contextlib.suppress(ProcessLookupError):
         process.kill()

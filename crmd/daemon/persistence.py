@@ -1,4 +1,4 @@
-"""The store in a thread of its own: its effects one after the other in their order, and reading what was set aside."""
+"""Runs all operations of the on-disk CIB store in order on a dedicated thread."""
 
 from __future__ import annotations
 
@@ -28,25 +28,27 @@ from ipc.modes import private
 from ipc.note import Note
 
 QUIET_S = 0.1
-"""So long after the last change cib.xml has it too …"""
+"""cib.xml is rewritten once there has been no change for this long."""
 BEHIND_S_MAX = 1.0
-"""… and at the latest so long after the first one that it has not; until then the journal has them."""
+"""The maximum time for which a change is only in the journal and not yet in cib.xml."""
 SPREAD_MAX = 2.0
-"""Both times are up to so many times as long, by chance: while a node writes its files no change is kept there, and
-changes need only a majority of the nodes."""
+"""The maximum random factor applied to `QUIET_S` and `BEHIND_S_MAX`.
+
+A node cannot store changes while it rewrites cib.xml. Staggering the rewrites keeps a majority of the nodes available.
+"""
 INPUTS_S = 2.0
-"""So long after a value went into files an input that still has it may be written."""
+"""The delay before scrubbing a new secret, because a scheduler input that contains it may still be written."""
 REFUSED_S = 5.0
-"""When the disk refused, it is tried again after this time."""
+"""The delay before retrying a failed disk write."""
 
 _EMPTY_BYTES_MAX = 64 * 1024
 """A larger document is assumed to hold a configuration, so that listing divergences stays cheap."""
 
 
 class Persistence:
-    """The only caller of the store while the daemon runs; disks may be slow, the event loop must not be.
+    """The daemon's only user of the CIB store. It keeps slow disk I/O out of the event loop.
 
-    The queue is bounded by the replica, which has one Persist under way at a time.
+    The queue is bounded because the replica has only one `Persist` in progress at a time.
     """
 
     def __init__(
@@ -58,9 +60,9 @@ class Persistence:
         broken: Callable[[BaseException], None],
         machine: Path | None = None,
     ) -> None:
-        """`note` is called in the store's thread; `broken` hears of errors that the store should not have (defects).
+        """Start the store's thread, in which `note` is called. `broken` receives unexpected exceptions.
 
-        `machine`: the root below which other programs are shown the files (`crmd.pacemaker_files`).
+        `machine` is the root directory for the Pacemaker-compatible copies (`crmd.pacemaker_files`).
         """
         self._machine = machine
         self._not_shown = ""
@@ -88,15 +90,15 @@ class Persistence:
         self._look_for_old_values()
 
     def put(self, effect: StoreEffect) -> None:
-        """Perform this after what was put before; a result comes back through `post`."""
+        """Queue a store operation. Any result is delivered through `post`."""
         self._thread.put(partial(self._perform, effect), self._performed, self._broken)
 
     async def divergences(self) -> tuple[Divergence, ...]:
-        """The documents that were set aside, newest first."""
+        """Return the saved conflicting copies of the CIB, newest first."""
         return await self._thread.do(lambda: tuple(map(self._shown, self._store.divergences())))
 
     async def close(self) -> None:
-        """Finish what was put; cib.xml has everything then, or it is told that it has not."""
+        """Finish the queued operations and bring cib.xml up to date, logging an error if that fails."""
         self._is_closed = True
         for timer in (self._catching_up, self._clearing):
             if timer is not None:
@@ -168,7 +170,7 @@ class Persistence:
         if self._behind_since is not None:
             at = min(self._last_change + QUIET_S * self._spread, self._behind_since + BEHIND_S_MAX * self._spread)
             if at > self._loop.time():
-                # More came since: one timer that looks again costs less than a new one for each change.
+                # More changes arrived. Extending one timer is cheaper than setting a new one for each change.
                 self._catching_up = self._loop.call_at(at, self._begin_catching_up)
                 return
         self._behind_since = None
@@ -179,7 +181,7 @@ class Persistence:
             self._catching_up = self._loop.call_later(REFUSED_S, self._begin_catching_up)
         self._look_for_old_values()
 
-    # values that went into files of the nodes
+    # Scrubbing secrets
 
     def _look_for_old_values(self) -> None:
         if self._store.moved != self._looked_for and self._clearing is None and not self._is_closed:
@@ -226,30 +228,34 @@ class Persistence:
             return False
 
 
-# Takes values that are in files of the nodes now out of what this node has kept of earlier configurations.
-#
-# These are the store's archives, the documents that it set aside, and the inputs of the policy engine. Each is what
-# it was, with the mark for such a value: whoever goes back to it gets today's value from the file. It is done file by
-# file, since there may be hundreds.
+# When a parameter becomes a secret, its value is removed from the CIB archives, the conflicting copies and the
+# scheduler inputs. The secret marker replaces it, so a restored copy uses the current secret. There can be hundreds of
+# files, so they are processed one at a time.
 
 
 STAMP = "cib.moved"
-"""Beside cib.xml: for which values it was done."""
+"""The file next to cib.xml that records which secrets have been scrubbed."""
 
 
 class OldValues:
-    """Everything is done in the thread of the store, which writes the same files."""
+    """Removes secret values from saved copies of the CIB.
+
+    It runs in the store's thread, which writes the same files.
+    """
 
     def __init__(self, cib: Path, inputs: Path) -> None:
-        """The directories of the store and of the kept inputs."""
+        """Create the scrubber for the directories of the CIB store and the scheduler inputs."""
         self._cib, self._inputs = cib, inputs
         self._pairs: frozenset[Pair] = frozenset()
         self._waiting: list[Path] = []
         self.changed = 0
-        """How many files had such values."""
+        """The number of files from which secrets were removed."""
 
     def step(self, pairs: frozenset[Pair]) -> bool:
-        """Look at one more file; False when all is done for these pairs. Raises OSError, and goes on behind it then."""
+        """Scrub one file and return whether more remain.
+
+        After an `OSError`, the next call continues with the next file.
+        """
         if pairs != self._pairs:
             self._pairs, self._waiting, self.changed = pairs, [], 0
             if self._read_stamp() == _stamp(pairs):
@@ -273,12 +279,12 @@ class OldValues:
         try:
             before, data = path.stat(), path.read_bytes()
         except FileNotFoundError:
-            return  # others have taken its place
+            return  # The file was rotated away.
         is_packed = path.suffix == ".bz2"
         try:
             document = bz2.decompress(data) if is_packed else data
         except (OSError, ValueError):
-            return  # a crash may have halved it
+            return  # A crash may have truncated the file.
         cleaned = without_values(document, self._pairs)
         if cleaned == document:
             return
@@ -293,7 +299,7 @@ class OldValues:
 
     def _write_stamp(self, stamp: str) -> None:
         path = self._cib / STAMP
-        with suppress(OSError):  # the next start looks once more then
+        with suppress(OSError):  # Without the stamp, the next start scans the files again.
             if not stamp:
                 path.unlink(missing_ok=True)
                 return
@@ -306,7 +312,7 @@ def _stamp(pairs: frozenset[Pair]) -> str:
 
 
 def _replace(path: Path, data: bytes, before: os.stat_result) -> None:
-    """Put a file in the place of another with the same times, by which people look for it. Raises OSError."""
+    """Replace a file's contents but keep its timestamps, which users search by. Raise `OSError` on failure."""
     draft = path.with_name(f"{path.name}.new")
     try:
         with open(draft, "wb", opener=private) as file:

@@ -1,4 +1,4 @@
-"""Keeps the process that carries out the command line tools' calls, where launchers ask for it (`crmsh.warm`)."""
+"""Runs the preloaded server process (`crmsh.warm`) that makes the command-line tools start quickly."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from ipc.module_command import child_command
 from ipc.note import Note
 
 BEGIN_S = 2.0
-"""After the start of the controller: until then the processors have more urgent things to do."""
+"""The delay before starting the tool server, which leaves the CPU to the starting controller."""
 PAUSE_S = 10.0
-"""Before it is started again; the tools start by themselves meanwhile."""
+"""The delay before restarting the tool server. Meanwhile the tools run on their own."""
 
 
 def launchers_installed() -> bool:
-    """Whether the tools ask for this process: they do where they are programs (`crmsh/warm/launcher.c`)."""
+    """Return whether the tools are installed as compiled launchers, which use the tool server."""
     try:
         with open(Path(sysconfig.get_path("scripts"), "crm_node"), "rb") as tool:
             return tool.read(4) == b"\x7fELF"
@@ -27,16 +27,16 @@ def launchers_installed() -> bool:
 
 
 class ToolsProcess(HelperProcess):
-    """Runs as long as the controller; the tools do without it."""
+    """Supervises the optional tool server for as long as the controller runs."""
 
     def __init__(self, note: Callable[[Note], None], command: Sequence[str] = ()) -> None:
-        """`command` starts another process than ours, for tests."""
+        """Create the supervisor. Tests can pass `command` to replace the server process."""
         super().__init__()
         self._note = note
         self._command = list(command) or (child_command("crmsh.warm") if launchers_installed() else [])
 
     async def keep(self) -> None:
-        """Have it run, until cancelled."""
+        """Run the tool server and restart it when it exits, until cancelled."""
         await asyncio.sleep(BEGIN_S)
         while self._command:
             try:

@@ -1,4 +1,4 @@
-"""What a DC does: take members in, carry transitions out, have nodes fenced, answer tools. Pure cores.
+"""The sans-I/O components of the DC, which joins members, runs transitions, fences nodes and serves clients.
 
-One term of one DC has one `Coordinator`; a new term begins with nothing of the last.
+Each term starts with a new `Coordinator`.
 """

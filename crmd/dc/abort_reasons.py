@@ -1,7 +1,6 @@
-"""Which changes of the CIB make the last computation out of date (a pure function).
+"""Decides which CIB changes abort the current transition and require a new scheduler run.
 
-Changes that the DC wrote itself as part of a transition do not come here: it knows what they mean. What comes here was
-written by people, tools and other programs.
+Only changes by users and other programs are checked here. The DC handles its own writes directly.
 """
 
 from __future__ import annotations
@@ -29,21 +28,21 @@ from cib.values.scalars import INFINITY
 from lrmd.messages import OperationStatus
 
 _CIB_ATTRIBUTES = ("have-quorum", "no-quorum-panic")
-"""Attributes of `cib` that the policy engine reads."""
+"""The attributes of the `cib` element that the scheduler reads."""
 
 
 class Due(IntEnum):
-    """When the policy engine has to look again; the greater one counts."""
+    """How urgently the scheduler must run again. The higher value takes precedence."""
 
     NOT = 0
     SOON = 1
-    """Only the configuration changed, by somebody's will: more of it may follow, and can be looked at together."""
+    """Only the configuration changed. More changes may follow and can share one scheduler run."""
     NOW = 2
-    """Something happened in the cluster: a recovery may depend on it."""
+    """The cluster's state changed, so a recovery may be waiting."""
 
 
 class Abort(msgspec.Struct, frozen=True):
-    """Why, and which synapses may still start: those of at least this priority."""
+    """A request to abort a transition. Only synapses with at least this `priority` may still start."""
 
     reason: str
     priority: int = INFINITY
@@ -51,7 +50,7 @@ class Abort(msgspec.Struct, frozen=True):
 
 
 def abort_for(changes: Iterable[Change]) -> Abort | None:
-    """The first reason among these changes; None if none of them matters."""
+    """Return an abort for the first relevant change, or None if no change affects scheduling."""
     found = [(reason, change) for change in changes if (reason := _reason(change))]
     if not found:
         return None

@@ -1,18 +1,16 @@
-"""Who may be given something to run, and that everybody knows of it first.
+"""Decides when a joined member may run resources.
 
-Two rules, and both are about a node that falls silent later: whoever is DC then must not take it for idle if it is not.
+Two rules ensure that, if the member is lost later, no DC wrongly assumes that it was idle.
 
-*Every member knows.* What the DC records of the nodes (who takes part, who is given nothing) is in the CIB of every
-member before the first order that follows it. Otherwise a DC that is cut off, together with the node to which it has
-just given something, would leave others behind whose CIB still says that this node is down or idle.
+1. The DC's record of the node states reaches every member before the next action is requested. Otherwise the DC could
+start a resource on a node and be isolated together with it, while the other members' CIB still shows that node as down.
+2. An idle member that rejoins while a fence device is acting on it is held back. It is recorded as `join="pending"`, so
+the scheduler assigns it nothing, not even probes. It is admitted once the device has finished and the member has
+replied after that. The reply is needed because the device may have reset this incarnation, and a dead node stays in the
+view briefly.
 
-*Held back.* A member on which nothing runs, and which is to be reset all the same (a device was at it already when the
-node came back), is recorded as `join="pending"`, so that the policy engine gives it nothing, probes included. It is let
-in when the device has answered, and the node itself after that: the device may have reset this very life, and a dead
-node stays in the view for a moment.
-
-That a member has heard something is proven by its answer to a question that was sent after it: messages keep their
-order. Members of every release answer this question.
+Messages are delivered in order, so a reply to a query proves that the member received all earlier messages. Members of
+every release answer this query.
 """
 
 from __future__ import annotations
@@ -30,36 +28,36 @@ from ipc.units import Milliseconds
 GATE_TIMER = Timer(Whose.DC, "gate")
 _ROUND_BITS = 32
 _QUESTION = Request("query", xpath="/cib/status/heard")
-"""About something that is not there, so that the answer is short."""
+"""A query for an element that does not exist, which keeps the reply short."""
 
 
 class Admission:
-    """Owns the questions of one term, and who is held back."""
+    """Tracks which members have received the latest node states, and which are held back by a pending reset."""
 
     def __init__(self, outbox: DcOutbox, term: Term, resets: Resets, bound_ms: int) -> None:
         self._outbox = outbox
         self._me = term.dc
         self._resets = resets
         self._bound_ms = bound_ms
-        # No answer to a question of an earlier round can be taken for one of this, nor for a tool's.
+        # These numbers cannot collide with those of an earlier round or of a client request.
         self._last = -(term.round << _ROUND_BITS)
         self._awaited: dict[str, int] = {}
-        """Members that may not have heard yet what was recorded, with the question that will tell."""
+        """The number of the outstanding query for each member that has not confirmed the node states yet."""
         self._held: dict[str, int] = {}
-        """Members that are held back; with the question that tells that they live, once it was asked, else 0."""
+        """The number of the liveness query for each member that is held back, or 0 if none has been sent."""
 
     @property
     def open(self) -> bool:
-        """Whether orders may go out."""
+        """Whether all members have confirmed the node states, so that actions may be requested."""
         return not self._awaited
 
     @property
     def unheard(self) -> tuple[str, ...]:
-        """The members whose answer is missing."""
+        """The members that have not confirmed the node states yet."""
         return tuple(self._awaited)
 
     def recorded(self, members: Iterable[str], now: Milliseconds) -> None:
-        """The CIB says something new of the nodes: these members have to know before anything is ordered."""
+        """Block action requests until these members confirm that they have received the new node states."""
         self._awaited = {name: self._ask(name) for name in members if name != self._me}
         if self._awaited:
             self._outbox.timer(GATE_TIMER, now + self._bound_ms)
@@ -70,8 +68,8 @@ class Admission:
         return self._last
 
     def heard(self, name: str, number: int) -> str:
-        """A member answered; returns its name if it was held back and may be let in now, else nothing."""
-        # Numbers fall: an answer speaks for all questions before it.
+        """Process a member's reply. Return its name if it was held back and can now be admitted, or an empty string."""
+        # Query numbers decrease, and a reply also confirms all earlier queries.
         if number <= self._awaited.get(name, number - 1):
             del self._awaited[name]
         asked = self._held.get(name, 0)
@@ -81,12 +79,12 @@ class Admission:
         return name
 
     def away(self, name: str) -> None:
-        """A member does not take part now; it will join again, or be lost."""
+        """Stop tracking an unavailable member, which will either rejoin or be lost."""
         self._awaited.pop(name, None)
         self._held.pop(name, None)
 
     def hold(self, name: str) -> None:
-        """A member was recorded as one that is given nothing."""
+        """Hold a member back from running resources until its pending reset is resolved."""
         self._held[name] = 0
 
     def holds(self, name: str) -> bool:
@@ -95,11 +93,11 @@ class Admission:
 
     @property
     def held(self) -> tuple[str, ...]:
-        """Who is held back."""
+        """The members that are held back because of a pending reset."""
         return tuple(self._held)
 
     def resets_changed(self) -> None:
-        """A fencer has begun or ended something: see who of those that are held back is alive."""
+        """Send a liveness query to each held member that a fence device is no longer acting on."""
         for name, asked in self._held.items():
             if self._resets.under_way(name):
                 self._held[name] = 0

@@ -1,4 +1,4 @@
-"""Whose CIB holds from now on, of all that the members of a view have (pure)."""
+"""Chooses the member whose CIB the cluster adopts after an election."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from crmd.dc.join import JoinMember
 
 
 def chosen_member(candidates: list[JoinMember], me: str) -> JoinMember:
-    """Return the member with the best CIB; `candidates` have told their state, there is at least one.
+    """Return the member with the best CIB. `candidates` must be non-empty, and each must have sent a join request.
 
-    The history decides (see `cib.replication.history.choose`). Of those with the same configuration a controller that
-    was running comes before one that read it from disk, whatever their stamps: what is on disk has no status, and would
-    be another document of the same version. Of these our own comes first, so that it stays where nothing is better.
+    The CIB history decides (see `cib.replication.history.choose`). If configurations are equal, a running controller's
+    CIB beats one that was just read from disk, regardless of stamps. The disk copy has no status section, so it would
+    be a different document with the same version. The local CIB wins any remaining tie.
     """
     ordered = sorted(candidates, key=lambda entry: (_is_cold(entry), entry.member.name != me, entry.member.name))
     best = ordered[choose([_point(entry) for entry in ordered], cold_start=all(map(_is_cold, ordered)))]
