@@ -344,7 +344,8 @@ def _expect(reply: ClientReply, kind: type[ReplyType]) -> ReplyType:
         raise ClientError(reply.rc, reply.text, reply.details)
     if not isinstance(reply, kind):
         raise ClientError(
-            exit_codes.PROTOCOL, f"the cluster answered with {type(reply).__name__}, expected {kind.__name__}"
+            exit_codes.PROTOCOL,
+            f"unexpected reply from the controller: got {type(reply).__name__}, expected {kind.__name__}",
         )
     return reply
 
@@ -399,7 +400,7 @@ def _receive(connection: FramedSocket, timeout_s: float | None) -> ClientReply:
     except Unreachable as error:
         raise NotConnected(str(error)) from error
     except MalformedClientMessage as error:
-        raise ClientError(exit_codes.PROTOCOL, f"the cluster's answer can't be read: {error}") from error
+        raise ClientError(exit_codes.PROTOCOL, f"cannot decode the controller's reply: {error}") from error
 
 
 def names_server() -> bool:

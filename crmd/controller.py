@@ -459,13 +459,13 @@ class Controller:
             case WonElection():
                 self._input(FsaInput.WON)
             case LostElection(_, winner):
-                self._outbox.note("info", "election.lost", f"{winner} is to be DC", dc=winner)
+                self._outbox.note("info", "election.lost", f"{winner} won the DC election", dc=winner)
                 self._input(FsaInput.LOST)
             case VotedLate(node, incarnation):
                 if self._dc is not None:
                     self._dc.coordinator.voted_late(node, incarnation, self.state, self._now)
                 elif self._member.follower.is_new_controller(node, incarnation):
-                    self._member.election.next_round(f"the DC {node} has a new controller", self._now)
+                    self._member.election.next_round(f"the controller of the DC {node} restarted", self._now)
 
     def _of_replica(self, effect: CibEffect) -> None:
         now, member, dc = self._now, self._member, self._dc
@@ -593,7 +593,7 @@ class Controller:
         continuing = member.follower.served == self._handover.term != NO_TERM
         if not member.follower.accept_oneself(term):
             # This node accepted another DC in the same round before it counted the votes.
-            member.election.next_round("two winners in one round", self._now)
+            member.election.next_round("two nodes won the same election round", self._now)
             return
         member.local_fencer.wants_history(member.membership.names, self._now)
         self._dc = DcTerm(self._outbox, self._settings, member, term, self._handover)
@@ -602,7 +602,7 @@ class Controller:
 
     @property
     def _coordinator(self) -> Coordinator:
-        assert self._dc is not None, "only a DC does this"
+        assert self._dc is not None, "this node is not the DC"
         return self._dc.coordinator
 
     # Messages between controllers
@@ -624,7 +624,7 @@ class Controller:
         try:
             message = decode(payload)
         except PeerMessageError as error:
-            self._outbox.note("warning", "peer.garbled", f"a message of {sender.name} is dropped: {error}")
+            self._outbox.note("warning", "peer.garbled", f"dropped an invalid message from {sender.name}: {error}")
             return
         self._member.follower.heard(sender.name, self._now)
         self._peer_message(sender.name, message)
@@ -636,7 +636,7 @@ class Controller:
                 self._offered(sender, message)
             case Refuse(term, accepted):
                 if dc is not None and term == dc.term != accepted:
-                    member.election.next_round(f"{sender} serves another DC", now)
+                    member.election.next_round(f"{sender} has accepted another DC", now)
             case VotersCommitted(term, nodes):
                 if term == member.follower.term:
                     self._voters(nodes)
@@ -655,7 +655,7 @@ class Controller:
     def _offered(self, sender: str, offer: Offer) -> None:
         follower, election = self._member.follower, self._member.election
         if offer.term.round < election.round:
-            follower.refuse(sender, offer.term, "an offer")
+            follower.refuse(sender, offer.term, "a join offer")
             return
         if offer.term.round > election.round:
             # Enter the offer's round first, which discards all state of the previous DC, including its offers.
@@ -663,7 +663,7 @@ class Controller:
             self._carry_out()
         if follower.judge_offer(sender, offer) is OfferVerdict.REFUSE:
             if self._dc is not None and offer.term.round == self._dc.term.round:
-                election.next_round("two DCs in one round", self._now)
+                election.next_round("two nodes claim to be DC in the same election round", self._now)
             return
         election.accept(offer.term.round, self._now)
         self._carry_out()

@@ -66,7 +66,7 @@ class CorosyncConf:
             try:
                 await asyncio.to_thread(write, self._root, self._text)
             except OSError as error:
-                text = f"{error.filename} can't be written, so that pcs does not know this cluster: {error.strerror}"
+                text = f"cannot write {error.filename}, so pcs will not recognise this cluster: {error.strerror}"
                 if text != told:
                     self._note(Note("notice", "corosync.conf", text))
                 told = text

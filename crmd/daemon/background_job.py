@@ -22,10 +22,10 @@ async def run_job(command: Sequence[str], given: bytes, timeout_s: float) -> tup
             os.setpriority(os.PRIO_PROCESS, process.pid, NICENESS)
         out, err = await asyncio.wait_for(process.communicate(given), timeout_s)
     except TimeoutError:
-        return b"", f"it was ended after {timeout_s:g} s"
+        return b"", f"timed out after {timeout_s:g} s"
     finally:
         with suppress(ProcessLookupError):
             process.kill()
         await process.wait()
     last_line = err.decode(errors="replace").strip().rpartition("\n")[2]
-    return out, last_line or f"its process ended with {process.returncode}"
+    return out, last_line or f"the process exited with status {process.returncode}"

@@ -35,7 +35,7 @@ def preview(directories: NodeDirectories, node: str) -> tuple[list[str], tuple[s
     """
     plan = plan_of(directories, node)
     if plan is None:
-        return [], (f"{directories.config / 'haresources'}: no line to import",)
+        return [], (f"{directories.config / 'haresources'}: no resources to import",)
     return describe(plan), plan.warnings
 
 
@@ -56,7 +56,7 @@ def cib_problems(directories: NodeDirectories) -> list[str]:
     except FileNotFoundError:
         return []
     except OSError as error:
-        return [f"{path}: it can't be read: {error.strerror}"]
+        return [f"{path}: cannot be read: {error.strerror}"]
     except CibError as error:
         return [error.text, *error.details]
     return [report.sentence() for report in file_errors(document, content, validate, str(path))]

@@ -271,7 +271,7 @@ class ControllerDaemon:
                     await self._persistence.close()
                     await asyncio.gather(*tasks, return_exceptions=True)
             except TimeoutError:
-                text = f"the controller ends without its disk or its workers, which did not finish within {CLOSE_S:g} s"
+                text = f"the controller is exiting although disk writes or workers did not finish within {CLOSE_S:g} s"
                 self._log.note(Note("warning", "close.timeout", text))
 
     # Events
@@ -286,7 +286,7 @@ class ControllerDaemon:
         if self._leaving:
             self._finish(exit_codes.OK)
             return
-        reason = "the messaging layer of this node died"
+        reason = "the heartbeat daemon on this node died"
         self._log.note(Note("critical", "heartbeat.gone", reason))
         self._heartbeat_gone = True
         # A new heartbeat starts its own controller, so this one exits once all local resources have stopped.
@@ -386,7 +386,7 @@ class ControllerDaemon:
             case Note():
                 self._log.note(effect)
             case SetTimer() | CancelTimer():
-                raise AssertionError("timers are the pump's")
+                raise AssertionError("timer effects must be handled by the event pump")
             case _:
                 assert_never(effect)
 
@@ -406,7 +406,9 @@ class ControllerDaemon:
         try:
             self._heartbeat.send(message)
         except FrameTooLarge as error:
-            text = f"a document of this node is too long for the others: {error} ({DOCUMENT_VARIABLE} changes that)"
+            text = (
+                f"the CIB is too large to send to the other nodes: {error} (set {DOCUMENT_VARIABLE} to raise the limit)"
+            )
             self._log.note(Note("error", "message.too_long", text))
 
     # CIB access for the client API
@@ -455,17 +457,21 @@ class ControllerDaemon:
     def _broken(self, error: BaseException) -> None:
         """Log an internal error and exit, so that the supervisor restarts the controller."""
         lines = "".join(traceback.format_exception(error))
-        self._log.note(Note("critical", "defect", f"the controller ends because of a defect: {error!r}\n{lines}"))
+        self._log.note(
+            Note("critical", "defect", f"the controller is exiting because of an internal error: {error!r}\n{lines}")
+        )
         self._finish(exit_codes.SOFTWARE)
 
     def _request_failed(self, error: Exception) -> None:
         lines = "".join(traceback.format_exception(error))
-        self._log.note(Note("critical", "client.defect", f"a tool's request caused a defect: {error!r}\n{lines}"))
+        self._log.note(
+            Note("critical", "client.defect", f"internal error while handling a client request: {error!r}\n{lines}")
+        )
 
     def loop_failed(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         """Handle an exception that asyncio caught. Anything except a shortage of system resources is fatal."""
         if is_shortage(context):
-            text = f"a tool's connection has to wait: {context['exception']}"
+            text = f"cannot accept a client connection at the moment: {context['exception']}"
             # asyncio repeats this error many times.
             self._counted.tell("files.short", Note("error", "files.short", text))
             return
@@ -498,7 +504,13 @@ def run(directories: NodeDirectories) -> int:
     try:
         lock = _take_lock(directories)
     except BlockingIOError:
-        log.note(Note("error", "lock.held", f"another controller runs with {directories.run}"))
+        log.note(
+            Note(
+                "error",
+                "lock.held",
+                f"another controller is already running with the runtime directory {directories.run}",
+            )
+        )
         return exit_codes.TRY_AGAIN
     else:
         with lock:
@@ -532,14 +544,20 @@ async def _live(directories: NodeDirectories, log: NoteLog) -> int:
     except TimeoutError:
         welcome = None
     if not isinstance(welcome, Welcome):
-        log.note(Note("error", "heartbeat.silent", "the messaging layer of this node does not answer"))
+        log.note(
+            Note(
+                "error",
+                "heartbeat.silent",
+                "the controller cannot start: the heartbeat daemon on this node is not responding",
+            )
+        )
         return exit_codes.UNAVAILABLE
     log.configure(welcome.node, welcome.settings.debug)
     try:
         store = await opening
     except (CibError, OSError) as error:
         reason = reason_of(error) if isinstance(error, OSError) else str(error)
-        log.note(Note("critical", "cib.unusable", f"the CIB of this node can't be used: {reason}"))
+        log.note(Note("critical", "cib.unusable", f"cannot load this node's CIB: {reason}"))
         return exit_codes.CONFIG
     daemon = ControllerDaemon(ControllerPlace(directories, log, store), welcome)
     loop = asyncio.get_running_loop()

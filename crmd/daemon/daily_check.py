@@ -86,7 +86,7 @@ class DailyCheck:
         for event in events:
             self._note(Note("warning", "fencing.check", event.values["desc"], {"node": event.values["node"]}))
         if answers and not events:
-            self._note(Note("info", "fencing.check", "the daily check found no fencing device worse than before"))
+            self._note(Note("info", "fencing.check", "the daily check of the fencing devices found no new problems"))
         self._tell(events)
 
     async def _question(self, member: str) -> ClientReply:
@@ -111,6 +111,8 @@ class DailyCheck:
         document = self._now()[1]
         names = [node.uname for node in nodes(document) if node.kind == "member"]
         return events + [
-            fencing_check_event(name, f"nothing can fence {name} now: when it is lost, its services stay down")
+            fencing_check_event(
+                name, f"no working device can fence {name}: if the node fails, its services will not fail over"
+            )
             for name in out_of_reach(names, devices_of(document, concurrent=True).levels, answers)
         ]

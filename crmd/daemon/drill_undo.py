@@ -97,9 +97,11 @@ class DrillUndo:
         requests = (drill_mark.erase if step is Undo.ERASE else drill_mark.release)(self._now()[1], mark)
         reply = await self._answer(lambda number: ApplyCib(number, tuple(requests)))
         if isinstance(reply, Failed):
-            self._counted.tell("write", Note("warning", "drill.kept", f"{mark.text} stays for now: {reply.text}"))
+            self._counted.tell(
+                "write", Note("warning", "drill.kept", f"cannot roll back {mark.text} yet: {reply.text}")
+            )
         elif isinstance(reply, CibApplied) and step is Undo.ERASE:
-            self._note(Note("notice", "drill.undone", f"{mark.text} was taken back", {"node": mark.node}))
+            self._note(Note("notice", "drill.undone", f"{mark.text} was rolled back", {"node": mark.node}))
 
     async def _start(self, mark: DrillMark) -> None:
         environment = base_environment(os.environ, self._directories, self._directories.run / "commands")
@@ -114,7 +116,7 @@ class DrillUndo:
                 with suppress(ProcessLookupError):
                     process.kill()
         except OSError as error:
-            said = str(error) or f"no end within {START_S:g} s"
+            said = str(error) or f"timed out after {START_S:g} s"
         text = f"{mark.text}: 'crm cluster start {mark.node}': {one_line(' '.join(said.split()))}"
         self._counted.tell("start", Note("notice", "drill.start", text, {"node": mark.node}))
 

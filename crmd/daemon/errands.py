@@ -102,7 +102,9 @@ class Errands:
             result = await self._inspector.run(request.topic, request.question)
             return Output(0, result.code, result.out, result.err)
         if self._running >= RUNNING_MAX:
-            return Failed(0, exit_codes.UNAVAILABLE, f"{RUNNING_MAX} commands of other nodes run there already")
+            return Failed(
+                0, exit_codes.UNAVAILABLE, f"the node is already running the maximum of {RUNNING_MAX} remote commands"
+            )
         return await self._command(request, errand.asker or errand.sender)
 
     def _read_incidents(self, since_ms: int) -> bytes:
@@ -113,9 +115,9 @@ class Errands:
     async def _command(self, request: RunCommand, asker: str) -> Output | Failed:
         line = one_line(shlex.join(request.words), 500)
         if why := why_no_commands(await ask_status(self._directories)):
-            self._note(Note("notice", "command.refused", f"{asker} may not run a command here: {why}"))
+            self._note(Note("notice", "command.refused", f"rejected a remote command from {asker}: {why}"))
             return Failed(0, exit_codes.UNAVAILABLE, why)
-        self._note(Note("notice", "command.run", f"{asker} runs here: {line}"))
+        self._note(Note("notice", "command.run", f"running a remote command for {asker}: {line}"))
         account = pwd.getpwuid(os.geteuid())
         environment = base_environment(os.environ, self._directories, self._directories.run / "commands")
         environment |= {"HOME": account.pw_dir, "USER": account.pw_name, "LOGNAME": account.pw_name}
@@ -126,7 +128,7 @@ class Errands:
     async def _piece(self, key: int, offset: int) -> Output | Failed:
         if key not in self._commands:
             return Failed(
-                0, exit_codes.NO_SUCH, "the cluster changed meanwhile, and what came of it is not known there"
+                0, exit_codes.NO_SUCH, "the cluster membership changed, and the node has no result for the command"
             )
         try:
             ran = await asyncio.shield(self._commands[key])
@@ -172,7 +174,7 @@ class Errands:
 
 async def _until_its_end(process: asyncio.subprocess.Process, limit_ms: int, files: Sequence[IO[bytes]]) -> str:
     """Wait for the process, killing it if it exceeds the time or output limit. Return the reason if it was killed."""
-    why = f"it was ended after {limit_ms / 1000:g} s"
+    why = f"the command timed out after {limit_ms / 1000:g} s and was killed"
     try:
         with suppress(TimeoutError):
             async with asyncio.timeout(limit_ms / 1000):
@@ -180,7 +182,7 @@ async def _until_its_end(process: asyncio.subprocess.Process, limit_ms: int, fil
                     with suppress(TimeoutError):
                         await asyncio.wait_for(process.wait(), _SIZE_S)
                         return ""
-                why = f"it was ended after {OUTPUT_BYTES_MAX >> 20} MiB of output"
+                why = f"the command was killed because its output exceeded {OUTPUT_BYTES_MAX >> 20} MiB"
     finally:
         if process.returncode is None:
             with suppress(ProcessLookupError):

@@ -28,7 +28,13 @@ class InputWriter:
         try:
             self._waiting.put_nowait((transition, severity, document, at, limit))
         except asyncio.QueueFull:
-            self._note(Note("info", "pengine.input_skipped", f"the input of transition {transition} is not kept"))
+            self._note(
+                Note(
+                    "info",
+                    "pengine.input_skipped",
+                    f"the scheduler input of transition {transition} was not saved because the disk is too slow",
+                )
+            )
 
     async def run(self) -> None:
         """Write queued inputs until cancelled."""
@@ -37,7 +43,7 @@ class InputWriter:
             try:
                 path = await asyncio.to_thread(self._files.keep, transition, document, severity, at, limit)
             except OSError as error:
-                self._note(Note("warning", "pengine.input_lost", f"an input can't be kept: {error}"))
+                self._note(Note("warning", "pengine.input_lost", f"cannot save a scheduler input: {error}"))
                 continue
-            text = f"the input of transition {transition} is kept in {path}"
+            text = f"saved the scheduler input of transition {transition} in {path}"
             self._note(Note("notice", "pengine.input", text, {"transition": transition, "file": path.name}))

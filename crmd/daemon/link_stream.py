@@ -106,7 +106,7 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Deliver the messages that were already received, then report the disconnection."""
-        reason = trouble_of(exc) if exc is not None else "the other end has closed the link"
+        reason = trouble_of(exc) if exc is not None else "the peer closed the connection"
         if not self._has_received:  # In TLS 1.3, this is how a client learns that its certificate was rejected.
             reason += " (it sent nothing and may have rejected the certificate; check its clock and its log)"
         self._lost = self._lost or reason
@@ -120,7 +120,7 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
         if frames and not self._lost and not self._transport.is_closing():
             self._transport.write(b"".join(frames))
             if self._in_transport() > UNSENT_BYTES_MAX:
-                self._break("the other end does not read what it is sent")
+                self._break("the send buffer is full because the peer is not reading")
 
     def _give(self) -> None:
         if self._received is None or self._resuming:
@@ -136,7 +136,7 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
             try:
                 message = self._decode(payload)
             except (msgspec.DecodeError, ValueError, RecursionError) as error:
-                self._break(f"it says what is not understood: {str(error)[:200]!a}")
+                self._break(f"the peer sent an invalid message: {str(error)[:200]!a}")
             else:
                 self._received(message)
         if self._waiting:
@@ -178,4 +178,4 @@ def trouble_of(error: BaseException) -> str:
         return f"TLS: {str(reason).lower().replace('_', ' ')}"
     if isinstance(error, OSError) and error.errno and error.errno > 0:
         return os.strerror(error.errno)
-    return getattr(error, "strerror", None) or str(error) or "the other end has closed the link"
+    return getattr(error, "strerror", None) or str(error) or "the peer closed the connection"

@@ -36,7 +36,7 @@ class MachineAddresses:
 
     async def _find(self, address: MachineAddress) -> Found:
         if not 0 < address.port < 1 << 16:
-            raise OSError("that is no port")
+            raise OSError("invalid port number")
         with contextlib.suppress(OSError, ValueError):
             return _look_up(address, socket.AI_NUMERICHOST)
         if address not in self._asking:
@@ -46,7 +46,7 @@ class MachineAddresses:
         answer = self._asking[address]
         await asyncio.wait([answer], timeout=KNOWN_S if address in self._known else None)
         if address not in self._known:
-            raise OSError(f"the name has no address ({answer.result()})")
+            raise OSError(f"cannot resolve the host name ({answer.result()})")
         return self._known[address]
 
     def _ask(self, address: MachineAddress, loop: asyncio.AbstractEventLoop) -> None:

@@ -15,7 +15,7 @@ from crmd.serving.machine_words import FRAME_BYTES_MAX, Said, decode_from_machin
 
 BEGUN_IN_A_TURN = 4
 """The number of handshakes started per event loop iteration. Too many at once would starve the core."""
-_PACEMAKER = "has 'pacekeeper' installed in the place of Pacemaker's 'pacemaker-remote'"
+_PACEMAKER = "has the 'pacekeeper' package installed instead of 'pacemaker-remote'"
 
 
 class Stranger(Exception):
@@ -36,9 +36,9 @@ class MachineDialing:
 
         `certificate` is the expected fingerprint. Raise `Stranger` if authentication fails, or `OSError`.
         """
-        remedy = f"enter 'crm cluster add --remote {node}' on a node, and the line that it prints on that machine"
+        remedy = f"run 'crm cluster add --remote {node}' on a cluster node, then run the printed command on {node}"
         if not certificate:
-            raise Stranger(f"the cluster knows no certificate of {node}: {remedy}, once it {_PACEMAKER}")
+            raise Stranger(f"no certificate is registered for {node}: make sure that the node {_PACEMAKER}, {remedy}")
         context, where = self._current_context(), f"{address.host} port {address.port}"
         async with self._turn:
             await asyncio.sleep(0)
@@ -49,19 +49,21 @@ class MachineDialing:
                 lambda: stream, sock=connection, ssl=context, server_hostname="", ssl_shutdown_timeout=SHUTDOWN_S
             )
         except ssl.SSLCertVerificationError as error:
-            text = f"{where} shows a certificate that is not valid in this cluster ({error.verify_message})"
-            raise Stranger(f"{text}: compare the clocks, or {remedy}") from None
+            text = f"{where} presented a certificate that is not valid in this cluster ({error.verify_message})"
+            raise Stranger(f"{text}: check the clocks of both machines, or {remedy}") from None
         except ssl.SSLError as error:
             if not _is_other_program(error):
                 raise
-            text = f"another program answers at {where}, probably Pacemaker's pacemaker_remoted"
-            raise Stranger(f"{text}: {remedy}, once it {_PACEMAKER}") from None
+            text = f"another program is listening on {where}, probably Pacemaker's pacemaker_remoted"
+            raise Stranger(f"{text}: make sure that the node {_PACEMAKER}, {remedy}") from None
         if (shown := stream.certificate) and fingerprint(shown) == certificate:
             return stream
         stream.close()
         if not shown:
             raise ConnectionResetError
-        raise Stranger(f"{where} shows another certificate than that of {node}: check the address, or {remedy}")
+        raise Stranger(
+            f"{where} presented a certificate that does not belong to {node}: check the address, or {remedy}"
+        )
 
     def _current_context(self) -> ssl.SSLContext:
         try:

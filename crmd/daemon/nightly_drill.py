@@ -128,12 +128,12 @@ class NightlyDrill:
         try:
             await asyncio.to_thread(keep_drill, self._directory, drilled)
         except OSError as error:
-            self._note(Note("notice", "drill.not_kept", f"the answers of the nightly drill were not kept: {error}"))
+            self._note(Note("notice", "drill.not_kept", f"cannot save the result of the nightly drill: {error}"))
 
     async def _drill(self) -> None:
         found = await self._foretold()
         if isinstance(found, str):
-            self._note(Note("warning", "drill.failed", f"the nightly drill was not done: {found}"))
+            self._note(Note("warning", "drill.failed", f"the nightly drill could not be run: {found}"))
             return
         state = self._now()[0]
         if state.dc != state.node or not state.quorate:
@@ -143,7 +143,7 @@ class NightlyDrill:
             self._note(Note("warning", "drill.worse", f"the nightly drill found that {found.alert}"))
             self._tell([drill_event(found.about, _id_of(self._now()[1], found.about), found.alert)])
         else:
-            self._note(Note("info", "drill.done", "the nightly drill found no answer worse than before"))
+            self._note(Note("info", "drill.done", "the nightly drill found no new risks"))
         self._last = found
         await self._keep(found)
 

@@ -146,7 +146,7 @@ class PolicyWorker:
             with rotation_waits():
                 process = await asyncio.create_subprocess_exec(*self._command, stdin=pipe, stdout=pipe)
         except OSError as error:
-            self._note(Note("error", "pengine.start_failed", f"the policy engine can't be started: {error}"))
+            self._note(Note("error", "pengine.start_failed", f"cannot start the scheduler: {error}"))
             return False
         self._process = process
         self._forget()
@@ -158,10 +158,10 @@ class PolicyWorker:
         self._seen(None)
         self._watch_the_next()
         code = await _reap(process)
-        self._note(Note("warning", "pengine.ended", "the policy engine ended and is started again", {"exit": code}))
+        self._note(Note("warning", "pengine.ended", "the scheduler exited and will be restarted", {"exit": code}))
         while self._outstanding:
             request = self._outstanding.popleft().request
-            self._post(ScheduleFailed(request, f"the policy engine died (exit code {code})"))
+            self._post(ScheduleFailed(request, f"the scheduler died (exit code {code})"))
         return answered
 
     async def _listen(self, process: asyncio.subprocess.Process) -> bool:
@@ -174,7 +174,7 @@ class PolicyWorker:
                     self._take(payload)
                     answered = True
             except (FrameTooLarge, WireError) as error:
-                self._note(Note("error", "pengine.garbled", f"the policy engine's answer can't be read: {error}"))
+                self._note(Note("error", "pengine.garbled", f"cannot decode the scheduler's reply: {error}"))
                 return answered
         return answered
 
@@ -184,7 +184,7 @@ class PolicyWorker:
             self._seen(reply)
             return
         if not self._outstanding or self._outstanding[0].request != reply.request:
-            raise WireError(f"it answers request {reply.request}, which was not asked next")
+            raise WireError(f"the reply to request {reply.request} is out of sequence")
         self._outstanding.popleft()
         self._watch_the_next()
         match reply:
@@ -218,7 +218,7 @@ class PolicyWorker:
             self._limit = asyncio.get_running_loop().call_later(self._work_limit_s, self._hangs)
 
     def _hangs(self) -> None:
-        text = f"the policy engine did not answer for {self._work_limit_s:g} s and is killed"
+        text = f"killing the scheduler because it has not responded for {self._work_limit_s:g} s"
         self._note(Note("error", "pengine.hangs", text))
         self._kill()
 

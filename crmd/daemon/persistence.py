@@ -112,8 +112,8 @@ class Persistence:
             self._thread.close()
         if not is_whole:
             text = (
-                f"the disk refuses to write the last changes of the configuration into {self._directory / 'cib.xml'}; "
-                f"{JOURNAL} beside it has them, and the next start takes them from there: do not delete that file"
+                f"cannot write the latest configuration changes to {self._directory / 'cib.xml'}. Do not "
+                f"delete {JOURNAL} in the same directory: the next start recovers the changes from it"
             )
             self._note(Note("error", "store.behind", text))
 
@@ -138,7 +138,7 @@ class Persistence:
         try:
             pacemaker_files.show(self._machine, self._directory)
         except OSError as error:
-            text = f"{pacemaker_files.DIRECTORY} can't be written, so that 'pcs config' is behind: {error.strerror}"
+            text = f"cannot write to {pacemaker_files.DIRECTORY}, so 'pcs config' may be out of date: {error.strerror}"
             if text != self._not_shown:
                 self._note(Note("warning", "store.not_shown", text))
             self._not_shown = text
@@ -195,7 +195,10 @@ class Persistence:
         try:
             return self._old_values.step(self._store.moved)
         except OSError as error:
-            text = f"a value that is in files of the nodes now may still stand in an earlier configuration: {error}"
+            text = (
+                "cannot remove a secret from a saved copy of the CIB, which may still contain it in plain "
+                f"text: {error}"
+            )
             self._note(Note("warning", "store.old_value", text))
             return True
 
@@ -207,7 +210,7 @@ class Persistence:
             return
         self._clearing = None
         if self._old_values.changed:
-            text = "values that are in files of the nodes now were taken out of earlier configurations"
+            text = "removed secret parameter values from the saved copies of the CIB"
             self._note(Note("notice", "store.old_values", text, {"files": self._old_values.changed}))
         self._look_for_old_values()
 

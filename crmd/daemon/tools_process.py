@@ -41,8 +41,15 @@ class ToolsProcess(HelperProcess):
         while self._command:
             try:
                 code = await self.run(self._command)
-                text = "the process that carries out tools is started again"
+                text = "the helper process for command-line tools exited and will be restarted"
                 self._note(Note("warning", "tools.ended", text, {"exit": code}))
             except OSError as error:
-                self._note(Note("warning", "tools.start_failed", f"the command line tools take longer: {error}"))
+                self._note(
+                    Note(
+                        "warning",
+                        "tools.start_failed",
+                        "cannot start the helper process for command-line tools, so they will start more "
+                        f"slowly: {error}",
+                    )
+                )
             await asyncio.sleep(PAUSE_S)

@@ -76,7 +76,7 @@ def _reason(change: Change) -> str:
         case OperationForgotten(node, resource):
             return f"a result of {resource} on {node} was removed"
         case ResourceHistoryRemoved(node, resource):
-            return f"the history of {resource or 'everything'} on {node} was removed"
+            return f"the history of {resource or 'all resources'} on {node} was removed"
         case AttributeChanged(node, name):
             return f"attribute {name} of {node} changed"
         case AttributesRemoved(node):
