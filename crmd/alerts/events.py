@@ -116,7 +116,7 @@ def example_event(kind: Kind, node: str) -> AlertEvent:
     """Return a harmless event of the given kind, for testing an alert agent."""
     values: dict[Kind, dict[str, str]] = {
         "node": {"nodeid": node, "desc": "member"},
-        "fencing": {"task": "on", "rc": "0", "desc": f"Operation on of {node}: this is a test alert, no node was fenced"},
+        "fencing": {"task": "on", "rc": "0", "desc": f"Operation on of {node}: test alert only, no node was fenced"},
         "resource": {
             "rsc": "test", "task": "start", "interval": "0", "target_rc": "0", "status": "0", "rc": "0",
             "exec_time": "1", "desc": "ok",
