@@ -1,6 +1,6 @@
-"""This node as the DC, for one term: it is made when the election is won, and dropped with all that it had asked for.
+"""Connects the DC's components (`crmd.dc`) to the local member for the duration of one term.
 
-What a DC does is in `crmd.dc`. Here is the way between that and the member which this node always is.
+A term is created when this node wins an election. When it ends, its pending effects are discarded.
 """
 
 from __future__ import annotations
@@ -84,22 +84,22 @@ from ipc.units import Milliseconds
 ToDc = JoinRequest | CibHere | JoinConfirm | OrderDone | Results | Forward | ForwardAnswer | FilesAnswer | OfRemote
 
 AWAKE_MS = 3000
-"""For the answer of a member that has stood still."""
+"""The time allowed, beyond deadtime, for a stalled member to reply."""
 
 
 class EarlierTerms(Struct, frozen=True):
-    """What a term of this controller leaves to its next one."""
+    """The state that a controller carries from one of its DC terms to the next."""
 
     last_transition: int
     last_request: int = 0
-    """The number of the last question to the policy engine."""
+    """The number of the last scheduler request."""
     term: Term = NO_TERM
     known: dict[str, Member] = {}
-    """Whose state it had recorded."""
+    """The members whose state was recorded in that term."""
 
 
 class DcTerm:
-    """Invariant: there is one exactly in the states in which this node is DC."""
+    """One term of this node as DC. An instance exists exactly while the state machine is in a DC state."""
 
     def __init__(
         self,
@@ -118,9 +118,9 @@ class DcTerm:
         self._before = before
         self._asked = DcOutbox()
         self._open: deque[DcEffect | Common] = deque()
-        """Taken from there and not yet done."""
+        """Effects taken from the DC's outbox but not yet performed."""
         self._told_voters: tuple[tuple[str, ...], tuple[str, ...]] | None = None
-        """Which members were told last who has a vote, and what."""
+        """The recipients and contents of the last voter list that was broadcast."""
         self._life = Member(self._me, member.membership.lives[self._me])
         self.coordinator = self._new_coordinator(settings)
 
@@ -128,7 +128,7 @@ class DcTerm:
         outbox, term, me, cib = self._asked, self.term, self._life, self._cib
         resets = Resets(self._membership.last_seen)
         cluster = self._membership.settings
-        # A member may stand still for nearly deadtime, and has to have a chance to answer after that.
+        # A member may stall for almost deadtime and must still be able to reply afterwards.
         settings = replace(settings, join_bound_ms=max(settings.join_bound_ms, cluster.deadtime_ms + AWAKE_MS))
         join = Join(
             outbox,
@@ -136,7 +136,7 @@ class DcTerm:
             me,
             settings.incarnation,
             join_bound_ms=settings.join_bound_ms,
-            # The member's own messaging layer says when that time is used up.
+            # Only a fallback: the member's own supervisor reports when the restart has taken too long.
             restart_bound_ms=STRETCH_MAX * cluster.crmd_restart_bound_ms + cluster.deadtime_ms,
         )
         number = self._before.last_transition
@@ -148,10 +148,13 @@ class DcTerm:
             outbox, term, me, settings, cib, execution, join, resets, private, cluster, self._before.last_request
         )
 
-    # its beginning and its end
+    # Start and end of the term
 
     def begin(self, now: Milliseconds, *, continuing: bool) -> None:
-        """Offer the members to join. `continuing`: no other DC was served since the term before."""
+        """Start the term and send join offers.
+
+        `continuing` means that this node served no other DC since its last term.
+        """
         members, follower, term = self._membership, self._member.follower, self.term
         assert members.view is not None
         text = f"{self._me} is DC of view {term.view}, round {term.round}"
@@ -173,13 +176,13 @@ class DcTerm:
             follower.wait_for_table(term)
 
     def _stop_grace(self) -> Hold:
-        """For how long lost nodes are left alone, so that they can stop what they run."""
+        """Return the scheduling delay that gives lost nodes time to stop their resources."""
         return Hold(self._membership.hold_until, "of stop-grace")
 
     def _start_of_others(self) -> Hold:
-        """For how long nodes that were never seen may still be on their way up (dc-deadtime), and need no fencing.
+        """Return the dc-deadtime delay, which lets unseen nodes finish booting instead of being fenced.
 
-        Not those of which the messaging layer knows that they are down: a controller that was restarted never saw them.
+        Nodes that the cluster stack knows to be down are not awaited, even if this controller has never seen them.
         """
         seen = (*self._membership.lives, *self._membership.left)
         unseen = [name for name in self._cib.voters if name not in seen]
@@ -187,26 +190,29 @@ class DcTerm:
         return Hold(Milliseconds(until), f"for {', '.join(unseen)} to come up (dc-deadtime)")
 
     def end(self) -> EarlierTerms:
-        """Give up what only a DC does."""
+        """End the term and return the state to carry over to the next one."""
         dc = self.coordinator
         self._refuse_fencings(dc)
         self._outbox.put(StopWorker())
         return EarlierTerms(dc.execution.number, dc.last_request, self.term, dc.known_to_next_term())
 
     def _refuse_fencings(self, dc: Coordinator) -> None:
-        """Members ask the next DC for what this one has not begun, except to fence: that might be done twice."""
+        """Reject the clients' fencing requests that have not started.
+
+        Members resend other requests to the next DC, but never fencing requests, which could then run twice.
+        """
         open_effects = [*self._open, *take(self._asked)]
         begun_never = [(each.origin, each.number) for each in open_effects if isinstance(each, FenceForTool)]
         for origin, number in (*begun_never, *dc.clients.unserved_fencings()):
             text = "the DC changed before it had begun; try again"
             self._outbox.say(origin, ForwardAnswer(number, Failed(0, exit_codes.TRY_AGAIN, text)))
 
-    # what the DC asks for
+    # Effects
 
     def perform_next(self, now: Milliseconds) -> bool:
-        """Do the next thing that the DC asks for; False if there is none.
+        """Perform the DC's next pending effect, and return False if there was none.
 
-        One at a time: it may end the term, and with that what else was asked for.
+        Effects are performed one at a time, because any of them may end the term and invalidate the rest.
         """
         if not self._open:
             self._open.extend(take(self._asked))
@@ -275,10 +281,10 @@ class DcTerm:
         role = dc_role(dc.term, members, votes, self._membership.quorum, told=told, confirmed_in=confirmed_in)
         self._member.local_replica.role(role, now)
 
-    # what the DC hears
+    # Events
 
     def heard(self, sender: str, message: ToDc, state: State, now: Milliseconds) -> None:
-        """A member told the DC something."""
+        """Dispatch a member's message to the responsible component of the DC."""
         dc = self.coordinator
         match message:
             case JoinRequest():
@@ -318,17 +324,17 @@ class DcTerm:
             dc.requested(sender, request, state, now)
 
     def written(self, writer: DcWrite, outcome: Outcome, now: Milliseconds) -> None:
-        """A write that a DC here asked for ended."""
+        """Deliver the result of a CIB write, unless an earlier term requested it."""
         if self.term == writer.term:
             self.coordinator.written(writer.purpose, not outcome.rc, outcome.text, now)
 
     def others_changed(self, change: OthersChanged, now: Milliseconds) -> None:
-        """Somebody else changed the CIB: what was decided may be out of date."""
+        """Abort the transition if an external CIB change affects scheduling."""
         if abort := abort_for(self.coordinator.private.others_changed(classify(change.patch, self._cib.document))):
             self.coordinator.execution.abort(abort.reason, now, abort.priority, abort.due)
 
     def fencing_over(self, over: FencingOver, now: Milliseconds) -> None:
-        """The fencer answered what this term had asked."""
+        """Deliver the result of a fencing request that was made in this term."""
         dc, asked, done = self.coordinator, over.asked, over.done
         if asked.origin:
             dc.clients.fenced(asked.origin, asked.number, done, now)
@@ -336,31 +342,31 @@ class DcTerm:
             dc.execution.fencings.done(asked.number, done.ok, done.reason, done.life, now)
 
     def adopted(self, now: Milliseconds, *, ok: bool) -> None:
-        """The chosen CIB is this node's now, or can't be read."""
+        """Continue the join after the local replica has adopted the fetched CIB or failed to parse it."""
         if ok:
             self.coordinator.adopted(now)
         else:
             self.coordinator.fetch_failed("it cannot be read")
 
     def tell_voters(self, nodes: tuple[str, ...]) -> None:
-        """Tell the members who has a vote; once, since every change of the configuration says so again."""
+        """Broadcast the voter list, unless the same members have already received it."""
         told = (self.coordinator.taking_part(), nodes)
         if told != self._told_voters:
             self._told_voters = told
             self._outbox.say("", VotersCommitted(self.term, nodes))
 
     def quorum_changed(self, quorum: Quorum, state: State, now: Milliseconds) -> None:
-        """The same view has quorum now, or has lost it."""
+        """Handle the gain or loss of quorum within the current view."""
         self.coordinator.quorum(quorum, state, self._stop_grace(), now)
         self.coordinator.take_role()
 
     def emptying(self, nodes: tuple[str, ...], now: Milliseconds) -> None:
-        """These nodes left the view and still stop what they ran (`crmd.dc.emptying`)."""
+        """Abort the transition if lost nodes are draining and fencing is disabled. See `crmd.dc.emptying`."""
         if nodes and not self._cib.options().stonith_enabled:
             self.coordinator.execution.abort(f"{', '.join(nodes)} must become empty first", now)
 
     def advance(self, state: State, cluster_state: Callable[[], ClusterState], now: Milliseconds) -> None:
-        """Do what can be done in this state."""
+        """Advance the coordinator and serve the queued client requests, as far as the state allows."""
         dc, nodes, fencing = self.coordinator, self._membership.emptying, self._cib.options().stonith_enabled
         if not holds_back(nodes, state, fencing=fencing) or dc.must_stop:
             dc.advance(state, now, emptying=bool(nodes) and not fencing)
@@ -370,7 +376,7 @@ class DcTerm:
             dc.clients.idle(cluster_state())
 
     def expired(self, timer: Timer, state: State, advice: Callable[[], Notices], now: Milliseconds) -> None:
-        """A timer of the DC's fired; `advice` is for its sign of life."""
+        """Dispatch an expired DC timer. `advice` supplies the notices for the periodic status broadcast."""
         dc = self.coordinator
         kind = timer.of()
         if kind == BEAT_TIMER:
@@ -408,5 +414,5 @@ class DcTerm:
             request, life = timer.about
             dc.execution.fencings.had_time_to_reboot(request, life, now)
         else:
-            # After these the DC goes on by itself.
+            # These timers only trigger `advance`, which follows every event.
             assert kind in (HOLD_TIMER, BURST_TIMER, PATIENCE_TIMER), f"unknown timer {timer.name}"

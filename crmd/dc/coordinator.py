@@ -1,9 +1,11 @@
-"""The DC's head: takes the members in, agrees on the CIB, keeps node states true, and decides when to compute.
+"""The DC's main logic: joins the members, chooses the CIB, records node states and decides when to run the scheduler.
 
-One call of `advance` after each event does whatever can be done next; each step has its precondition in one place:
-members are acknowledged when all have told their state; their state is written when all confirmed; the policy engine
-is asked when nothing is being written or held back, nor in flight but what takes long; a graph begins when nothing
-changed meanwhile.
+`advance` is called after every event and checks the precondition of each step:
+
+1. Joins are acknowledged when all members have reported their state.
+2. Node states are written when all members have confirmed.
+3. The scheduler runs when no write or delay is pending, and only slow operations are in flight.
+4. The resulting graph starts if nothing changed during the scheduler run.
 """
 
 from __future__ import annotations
@@ -69,8 +71,7 @@ RECHECK_TIMER = Timer(Whose.DC, "recheck")
 HOLD_TIMER = Timer(Whose.DC, "hold")
 BURST_TIMER = Timer(Whose.DC, "burst")
 BURST_MS = 100
-"""Changes of the configuration that follow each other are looked at together, once in this time. The first is looked at
-at once, and so is everything that happens in the cluster."""
+"""The minimum interval between scheduler runs for configuration changes. Cluster events are never delayed."""
 FETCH_TIMER = Timer(Whose.DC, "fetch")
 RETRY_TIMER = Timer(Whose.DC, "retry")
 RETRY_MS = 1000
@@ -78,15 +79,15 @@ RECHECK_MIN_MS = 500
 
 
 class Hold(NamedTuple):
-    """Nothing is computed before a time."""
+    """A delay during which the scheduler is not run."""
 
     until: Milliseconds
     reason: str
-    """What is waited for: `of stop-grace`."""
+    """The end of the log message "waiting N ms", such as "for stop-grace to expire"."""
 
 
 class Coordinator:
-    """One term of this node as DC. A new term is a new coordinator; what outlives terms is given to it."""
+    """Directs the cluster for one DC term. State that outlives the term is passed to the constructor."""
 
     def __init__(
         self,
@@ -102,10 +103,10 @@ class Coordinator:
         cluster: ClusterSettings,
         last_request: int = 0,
     ) -> None:
-        """`last_request` is the number of this node's last question to the policy engine in its earlier terms.
+        """Create the coordinator for a new term.
 
-        An answer to that may still come: taken for one to a question of this term, it would be a decision about a
-        document of the past.
+        `last_request` is the number of this node's last scheduler request. Numbering continues from it, so that a late
+        reply about an outdated CIB cannot be mistaken for a reply in this term.
         """
         self.term = term
         self.join = join
@@ -118,12 +119,12 @@ class Coordinator:
         self._held_resources: set[Busy] = set()
         """The resources that the last request omitted because their member is being fenced."""
         self._to_start = False
-        """Whether a graph waits until every member knows what was written of the nodes."""
+        """Whether a prepared graph is waiting for all members to confirm the node states."""
         self._topics: Notices = {}
         self._notes: tuple[str, ...] = ()
-        """What the policy engine noted last."""
+        """The notices from the last scheduler run."""
         self._plans: tuple[str, ...] = ()
-        """What the graph does that is being carried out."""
+        """Descriptions of the changes that the current transition makes."""
         self._outbox = outbox
         self._me = me
         self._settings = settings
@@ -134,20 +135,20 @@ class Coordinator:
         self._unfetched: set[str] = set()
         self._answered: set[str] = set()
         self._dirty = Due.NOT
-        """Whether the last computation is out of date."""
+        """Whether, and how urgently, the scheduler must run again."""
         self._burst_until = Milliseconds(0)
-        """Until then the policy engine is not asked because of the configuration alone."""
+        """The time before which configuration changes alone do not trigger a scheduler run."""
         self._in_burst = False
-        """Whether something waits for that."""
+        """Whether a scheduler run is waiting for `BURST_TIMER`."""
         self.last_request = last_request
         self._asked = 0
-        """The request that the policy engine is working on; 0: none."""
+        """The number of the outstanding scheduler request, or 0."""
         self._retry_at: Milliseconds | None = None
         self._hold = Hold(Milliseconds(0), "")
         self._held_until = Milliseconds(0)
-        """Until when HOLD_TIMER is set."""
+        """The time for which `HOLD_TIMER` is set."""
         self._only_stops = False
-        """Whether the last question was asked although something is waited for: see `must_stop`."""
+        """Whether the last scheduler run bypassed a delay, and so may only stop resources. See `must_stop`."""
         self._writes = 0
         self._left: dict[str, int] = {}
         self._quorum: Quorum = NO_QUORUM
@@ -168,10 +169,10 @@ class Coordinator:
         hold: Hold,
         now: Milliseconds,
     ) -> None:
-        """Offer to all members.
+        """Start the term by sending join offers to all members.
 
-        `known` are the members whose state was recorded in this node's term `previous`, the one before this.
-        `left` are nodes that said goodbye, with their last life. Nothing is computed before `hold` ends.
+        `known` lists the members whose state this node recorded in its `previous` term. `left` maps the nodes that left
+        cleanly to their last generation. The scheduler does not run until `hold` ends.
         """
         self._left, self._hold, self._quorum = left, hold, quorum
         if own is not None:
@@ -183,17 +184,17 @@ class Coordinator:
         self._beat(now)
 
     def set_wall_offset(self, offset_ms: int) -> None:
-        """Wall clock minus monotonic clock."""
+        """Set the difference between the wall clock and the monotonic clock."""
         self._offset_ms = offset_ms
 
     # joins
 
     def is_outranked_by(self, request: JoinRequest) -> bool:
-        """Whether a member that answers late has a better CIB than the one that was agreed on without it.
+        """Return whether a member that joins late has a better CIB than the one already chosen.
 
-        While fewer than a majority have answered, nothing is confirmed in this term, and what is missing here may have
-        been acknowledged; the choice has to be made again. Once a majority has, its choice contains all of that, and
-        the stamp that this DC gave it beats whatever comes.
+        If only a minority took part in the choice, the chosen CIB may lack acknowledged changes. No write of this term
+        is acknowledged yet, so the choice can safely be repeated. A majority's choice contains every acknowledged
+        change, and its new stamp outranks any late CIB.
         """
         if not self._agreed or request.term != self.term:
             return False
@@ -201,26 +202,27 @@ class Coordinator:
         return choose([own, request.point]) == 1 and relation(own, request.point) is not Relation.SAME
 
     def outranking_round(self, request: JoinRequest) -> int | None:
-        """The round of an earlier DC of this view whose orders a member's executor would prefer to ours; None: none.
+        """Return the election round of an earlier DC whose stamp would make a member's executor reject this DC, or
+        None.
 
-        Where the controllers of all members died within one view, the count of the rounds died with them. The
-        executors did not: each refuses what is older than the newest order it has taken.
+        If all controllers restart within one view, they count rounds from 1 again. The executors survive, and reject
+        any request with an older stamp than the newest that they have accepted.
         """
         stamp = request.table.newest_stamp if request.table is not None else None
         if stamp is None or request.term != self.term:
             return None
         newest, term = Term(stamp.view, stamp.round, stamp.dc), self.term
-        # An earlier controller of this node may have been DC of a round of this number.
+        # A previous controller on this node may have been DC in a round with the same number.
         ours = newest == term and stamp.transition <= self.execution.number
         return newest.round if newest.view == term.view and not ours and not term.newer(newest) else None
 
     def requested(self, sender: str, request: JoinRequest, state: State, now: Milliseconds) -> None:
-        """A member told its state."""
+        """Handle a member's join request, which reports its state."""
         if self.execution.fencings.fenced.get(sender) == self._generation(sender):
             return
         before = self.join.find(sender)
         if sender == self._me.name and before is not None and before.request is not None:
-            # Our replica may have become another's since; our own attributes are those of before.
+            # The local CIB may have been replaced by another member's, so keep the attributes reported earlier.
             request = replace(request, attributes=before.request.attributes)
         if not self.join.requested(sender, request, now):
             return
@@ -228,24 +230,24 @@ class Coordinator:
         self.register.told(request, sender)
         self.remotes.joins.member_changed(sender, request.connections, now)
         if self._agreed:
-            # Until it is acknowledged (again), its replica does not count.
+            # The member's replica does not count towards a majority until its join is acknowledged.
             self.take_role()
-        # What it was ordered and does not tell as being in flight never reached its executor, or was lost with it.
+        # Requests that the member does not report as in flight never reached its executor, or were lost with it.
         self.execution.node_away(sender, now)
         if state is not State.INTEGRATION:
             self._rejoin(sender, "joins", state, now)
 
     def confirmed(self, sender: str, now: Milliseconds) -> None:
-        """A member's replica is at the agreed version."""
+        """Handle a member's confirmation that its replica has the chosen CIB."""
         self.join.confirmed(sender, now)
 
     def results(self, sender: str, message: Results, now: Milliseconds) -> None:
-        """A member's results came."""
+        """Handle operation results from a joined member."""
         if self.join.joined(sender) and not self.join.told_later(sender, message.results):
             self.execution.came(sender, message.results, now)
 
     def unheard(self, state: State, now: Milliseconds) -> None:
-        """GATE_TIMER fired: whoever did not answer has to join again, and that has bounds of its own."""
+        """Make the members that did not confirm the node states in time join again. The join has its own timeouts."""
         for name in self.register.unheard():
             entry = self.join.find(name)
             assert entry is not None
@@ -253,13 +255,13 @@ class Coordinator:
             self._phase_changed(entry, "does not answer", state, now)
 
     def order_done(self, sender: str, message: OrderDone, now: Milliseconds) -> None:
-        """A member answered an order whose outcome is no result for the CIB."""
+        """Handle a member's reply to an action request that produces no operation result."""
         self.join.no_longer_in_flight(sender, message.key)
         if not self.clients.order_done(message):
             self.execution.order_done(sender, message, now)
 
     def peer(self, name: str, peer_state: PeerState, state: State, now: Milliseconds) -> None:
-        """The state of a member's controller changed."""
+        """Handle a change in the state of a member's controller process."""
         before = self.join.find(name)
         phase = before.phase if before is not None else JoinPhase.GONE
         self.join.fencing = self._cib.options().stonith_enabled
@@ -269,7 +271,7 @@ class Coordinator:
             self._phase_changed(entry, f"controller {peer_state}", state, now)
 
     def voted_late(self, name: str, incarnation: int, state: State, now: Milliseconds) -> None:
-        """A controller that is new in this view showed itself."""
+        """Send a join offer to a new or returning controller that voted after the election had ended."""
         entry = self.join.find(name)
         if entry is None or (entry.request is not None and entry.request.incarnation == incarnation):
             joined = entry is not None and entry.phase is not JoinPhase.GONE
@@ -280,7 +282,7 @@ class Coordinator:
         self._phase_changed(entry, "new controller", state, now)
 
     def join_expired(self, state: State, now: Milliseconds) -> None:
-        """Somebody did not come in time."""
+        """Handle the members whose join has timed out."""
         before = {entry.member.name: entry.phase for entry in self.join.members}
         self.join.fencing = self._cib.options().stonith_enabled
         self.join.expired(now)
@@ -309,10 +311,10 @@ class Coordinator:
         entry = self.join.find(name)
         return entry.member.generation if entry is not None else 0
 
-    # the agreed CIB
+    # Choosing the CIB
 
     def _agree(self, now: Milliseconds) -> bool:
-        """Whether the CIB is agreed; begins to fetch the chosen one where it is another's."""
+        """Choose the best CIB and return whether this node has it. If another member has it, start fetching it."""
         if self._fetching:
             return False
         if self._agreed:
@@ -324,7 +326,8 @@ class Coordinator:
             and entry.request is not None
             and entry.member.name not in self._unfetched
         ]
-        self._answered = {entry.member.name for entry in candidates}  # only histories that are compared count
+        # Only the histories that are compared count towards a majority.
+        self._answered = {entry.member.name for entry in candidates}
         chosen = chosen_member(candidates, self._me.name)
         if chosen.member.name == self._me.name:
             self._agreed = True
@@ -336,16 +339,20 @@ class Coordinator:
         return False
 
     def cib_here(self, sender: str, message: CibHere) -> None:
-        """The chosen CIB came. Nothing is agreed before it is this node's (`foreign_operations`): it may take long to
-        read, and with the role of a DC the replica would begin from the document that it has."""
+        """Pass the fetched CIB to the local replica.
+
+        The choice takes effect only in `adopted`. Parsing can be slow, and a replica that took the DC role earlier
+        would replicate its old document.
+        """
         if sender == self._fetching and message.term == self.term:
             self._outbox.cancel(FETCH_TIMER)
             self._outbox.put(AdoptCib(message.document, message.point, message.settled))
 
     def adopted(self, now: Milliseconds) -> None:
-        """The chosen CIB is this node's now.
+        """Continue the join after the local replica has adopted the fetched CIB.
 
-        It does not have what this DC recorded before, so whoever told its state in short has to tell all of it.
+        That CIB lacks this DC's earlier records, so members that sent a short join request must report their full
+        state.
         """
         self._fetching = ""
         self._agreed = True
@@ -371,23 +378,29 @@ class Coordinator:
             self.join.offer(name, now)
 
     def fetch_failed(self, why: str) -> None:
-        """The chosen CIB did not come, or was of no use: choose among the others."""
+        """Exclude a CIB that could not be fetched or parsed, so that another member's is chosen."""
         if self._fetching:
             self._outbox.note("warning", "join.fetch_failed", f"the CIB of {self._fetching} could not be had: {why}")
             self._unfetched.add(self._fetching)
             self._fetching = ""
             self._agreed = False
 
-    # what is next
+    # Advancing
 
     @property
     def must_stop(self) -> bool:
-        """Whether others count on the end of what runs here, by the clock: then its stops wait for nothing."""
+        """Whether this partition must stop its resources without delay, because it has neither quorum nor fencing.
+
+        The quorate partition starts those resources after a fixed time.
+        """
         options = self._cib.options()
         return not (self._quorum.quorate or options.stonith_enabled or options.no_quorum_policy in ("ignore", "freeze"))
 
     def advance(self, state: State, now: Milliseconds, *, emptying: bool = False) -> None:
-        """Do what can be done next; to be called again whenever the state changed. `emptying`: a lost node is."""
+        """Take the next step whose precondition holds. Call this again after every change of state.
+
+        `emptying` is true while a lost node is still stopping its resources.
+        """
         if self._only_stops and not emptying and now >= self._hold.until:
             self._only_stops = False
             self.execution.abort("nothing is waited for any more", now)
@@ -420,8 +433,10 @@ class Coordinator:
                 pass
 
     def finalize(self, now: Milliseconds) -> None:
-        """Tell those that requested that they are in, then let the replicas agree (in this order: a replica must know
-        its DC before it hears from it)."""
+        """Acknowledge the join requests, then start CIB replication.
+
+        The order matters, because a replica must know its DC before it receives the DC's messages.
+        """
         private = self.private.gather()
         for name in self.join.acked(now):
             if name != self._me.name:
@@ -430,13 +445,13 @@ class Coordinator:
         self.take_role()
 
     def take_role(self) -> None:
-        """Tell the replica who takes part, as soon as it has the CIB that everybody is to begin from."""
+        """Give the local replica the DC role and the list of its followers, provided that it has the chosen CIB."""
         if not self._agreed:
             return
         self._outbox.put(TakeRole(self.taking_part()))
 
     def taking_part(self) -> tuple[str, ...]:
-        """The members whose replica follows this DC; its own does so also while its executor is waited for."""
+        """Return the members whose replicas follow this DC. The local node is included even before it has joined."""
         return tuple(
             entry.member.name
             for entry in self.join.members
@@ -444,28 +459,28 @@ class Coordinator:
         )
 
     def record(self, now: Milliseconds) -> bool:
-        """Write what the members told, and what became of those that are not here; whether this node is among them."""
+        """Write the state of all nodes to the CIB. Return whether the local node had not been recorded before."""
         own = self._me.name not in self.recorded_members()
-        self.execution.disturbed_at = None  # all is known now, and nothing more is to be expected
+        self.execution.disturbed_at = None  # All members have reported, so skip transition-delay.
         self.register.record(self._quorum, self._left, now)
         self.remotes.joins.members_recorded(now)
         return own
 
     def nodes_reset_themselves(self, now: Milliseconds) -> None:
-        """Some have promised it: where there is no device, nothing was started without that."""
+        """Record that nodes support watchdog self-fencing, which allows resources to start without a fence device."""
         if self._agreed and self._quorum.config_writes and (requests := self._cib.missing_watchdog()):
             self._outbox.write(Upkeep("that nodes have a watchdog"), requests, force=True)
             self.execution.abort("nodes reset themselves by their watchdog", now)
 
     @property
     def answered(self) -> tuple[str, ...]:
-        """The members that told their CIB's history in this term."""
+        """The members that reported their CIB history in this term."""
         return tuple(sorted(self._answered))
 
-    # computing
+    # Scheduling
 
     def compute(self) -> None:
-        """The last computation is out of date."""
+        """Request a new scheduler run."""
         self._dirty = self._dirty or Due.NOW
 
     def _ask(self, now: Milliseconds, *, emptying: bool) -> None:
@@ -515,13 +530,13 @@ class Coordinator:
         self._outbox.put(AskSchedule(self._asked, tuple(sorted({*self.execution.tell_busy(), *self._held_resources}))))
 
     def _transition_delay(self) -> Hold:
-        """Counted from the first event, so that decisions come also where something happens all the time."""
+        """Return the hold for transition-delay. It counts from the first event, so constant events cannot extend it."""
         since, delay = self.execution.disturbed_at, self._cib.options().transition_delay_ms
         return Hold(Milliseconds(since + delay if since is not None else 0), "for more to happen (transition-delay)")
 
     @property
     def advice(self) -> Notices:
-        """What people should be told."""
+        """The DC's notices for the cluster status."""
         notices = {text: self._topics.get(text, OTHER) for text in (*self._notes, *self._plans)}
         notices |= self.register.advice | self.remotes.advice
         if reason := self.execution.repetition.reason:
@@ -538,7 +553,9 @@ class Coordinator:
         state: State,
         now: Milliseconds,
     ) -> None:
-        """The policy engine answered."""
+        """Handle the scheduler's result: discard it if outdated, or remove unsafe actions and prepare the
+        transition.
+        """
         if request != self._asked:
             return
         self._asked = 0
@@ -547,7 +564,7 @@ class Coordinator:
             return
         planned = graph
         graph = self.remotes.admit(graph, now, quorate=self._quorum.quorate)
-        # On a member that is given nothing yet nobody looks what runs.
+        # A member that is held back is not probed, so its mark still applies.
         probed = self.register.probed()
         absent = tuple(mark for mark in self._cib.left_running() if mark.node not in probed)
         graph, withheld = withhold(graph, absent, len(self._cib.node_names()))
@@ -567,7 +584,7 @@ class Coordinator:
         for plan in plans if actions else ():
             if plan not in self._plans:
                 self._outbox.note("notice", "transition.plan", plan)
-        # Where nothing can be done, what should be done stays worth telling.
+        # If no action can run, keep reporting the planned changes as notices.
         self._topics = topics
         self._notes, self._plans = (notes, plans) if busy else ((*notes, *plans), ())
         number = self.execution.number
@@ -586,7 +603,7 @@ class Coordinator:
         self.execution.look_again(now)
 
     def schedule_failed(self, request: int, reason: str, now: Milliseconds) -> None:
-        """The policy engine could not answer: again, after a moment. The same reason is told once."""
+        """Retry a failed scheduler run after a short delay. A repeated error is logged only once."""
         if request == self._asked:
             self._asked = 0
             text = f"nothing is decided: {reason}"
@@ -600,19 +617,19 @@ class Coordinator:
         self._outbox.timer(RETRY_TIMER, self._retry_at)
 
     def retry(self) -> None:
-        """RETRY_TIMER fired."""
+        """Allow scheduler runs again after the retry delay."""
         self._retry_at = None
 
     def execute(self) -> None:
-        """Begin the graph, as soon as every member knows what was recorded of the nodes."""
+        """Start the prepared transition as soon as all members have confirmed the node states."""
         self._to_start = True
 
     def rest(self, now: Milliseconds) -> None:
-        """Nothing to do: look again after the recheck interval, or when the graph says that something changes."""
+        """Become idle: clear obsolete marks and set the timer for the next periodic or time-based scheduler run."""
         if not self.execution.unfinished:
-            # What the graph was to do is done: nobody shall read that a node "must be fenced" which was.
+            # The plan is complete. Drop it, so that the status does not say that a fenced node must be fenced.
             self._plans = ()
-            # Every resource was probed on the members, so their histories say what a mark said.
+            # All resources have been probed on these members, so their histories supersede their marks.
             marks = self._cib.under_other_manager().items()
             going = [name for name, mark in marks if other_manager.is_about_to_go(mark, self._generation(name))]
             probed = (name for name in self.register.probed() if not self._withheld.may_include_probe(name))
@@ -626,15 +643,15 @@ class Coordinator:
         if wait:
             self._outbox.timer(RECHECK_TIMER, now + wait)
 
-    # the CIB's answers
+    # Results of CIB writes
 
     def write_begins(self, purpose: Purpose) -> None:
-        """A write of this term was given to the replica."""
+        """Count a CIB write as pending, which delays the next scheduler run."""
         if not isinstance(purpose, NodesEntered):
             self._writes += 1
 
     def written(self, purpose: Purpose, ok: bool, reason: str, now: Milliseconds) -> None:
-        """A write ended."""
+        """Pass the result of a CIB write to the component that requested it."""
         if not isinstance(purpose, NodesEntered):
             self._writes -= 1
         if not ok:
@@ -664,19 +681,19 @@ class Coordinator:
                 pass
 
     def quorum(self, quorum: Quorum, state: State, hold: Hold, now: Milliseconds) -> None:
-        """Quorum changed within the view."""
+        """Handle a change of quorum within the current view."""
         self._quorum, self._hold = quorum, max(self._hold, hold)
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE):
             self.register.quorum(quorum)
             self.execution.abort("quorum changed", now)
 
-    # sign of life
+    # Status broadcasts
 
     def _beat(self, now: Milliseconds) -> None:
         self._outbox.timer(BEAT_TIMER, now + self._settings.beat_ms)
 
     def beat(self, state: State, advice: Notices, now: Milliseconds) -> None:
-        """BEAT_TIMER fired."""
+        """Broadcast the DC's periodic status, and record slow operations as pending."""
         self._outbox.say("", self._status(state, advice, self._cib.wall))
         self._beat(now)
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE) and (
@@ -685,7 +702,7 @@ class Coordinator:
             self._outbox.write(Upkeep("what is under way"), requests)
 
     def tell(self, state: State, advice: Notices) -> None:
-        """Tell the members what changed."""
+        """Broadcast the DC's status if it has changed."""
         status = self._status(state, advice, 0)
         if status != self._said:
             self._said = status
@@ -696,11 +713,11 @@ class Coordinator:
         return DcStatus(self.term, state.value, self.idle(state), tuple(advice), wall, shared, tuple(advice.values()))
 
     def idle(self, state: State) -> bool:
-        """Whether there is nothing left to do."""
+        """Return whether the DC has no transition, scheduler run or CIB write pending."""
         return state is State.IDLE and not self._dirty and not self._writes and not self._only_stops
 
     def recorded_members(self) -> dict[str, Member]:
-        """Members whose state the CIB has, by this term's word."""
+        """Return the members whose state has been written to the CIB in this term."""
         return {
             entry.member.name: entry.member
             for entry in self.join.members
@@ -708,9 +725,9 @@ class Coordinator:
         }
 
     def known_to_next_term(self) -> dict[str, Member]:
-        """Of these, those that need not tell their state again.
+        """Return the recorded members that need not report their full state in this node's next term.
 
-        Not where something stands as under way: that is the DC's own word, and the order may never have been taken.
+        Members with an operation recorded as pending are excluded, because the request may never have reached them.
         """
         known = self.recorded_members()
         for node, operation, _ in self.execution.under_way():

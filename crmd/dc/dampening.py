@@ -1,8 +1,7 @@
-"""Attributes of nodes whose changes are collected for a moment, so that what all nodes say counts at once.
+"""Delays changes of dampened node attributes, so that the values of all nodes are written together.
 
-When a router dies, one node notices it before the others. Were its value heeded alone, its resources would move to a
-node that is cut off just as well. So each change of such an attribute, on whichever node, begins the wait anew, and
-then all values are written together.
+When a router fails, one node notices first. Acting on its value alone would move resources to a node that is just as
+isolated. Each change of the attribute on any node therefore restarts the delay.
 """
 
 from __future__ import annotations
@@ -25,16 +24,16 @@ DAMPEN_TIMER = Timer(Whose.DC, "dampen")
 
 @dataclass(slots=True)
 class _Waiting:
-    """One attribute with its new values, by node."""
+    """The unwritten values of one dampened attribute, by node."""
 
     number: int
     values: dict[str, str | None] = field(default_factory=dict)
     askers: list[tuple[str, int]] = field(default_factory=list)
-    """Members that repeat their requests to the next DC if this one does not answer them."""
+    """The requests to answer after the write. Members resend unanswered requests to the next DC."""
 
 
 class Dampening:
-    """Owns the attributes that wait, by name."""
+    """Holds the values of dampened attributes until their delay expires."""
 
     def __init__(self, outbox: DcOutbox, term: Term, cib: CibView, join: Join, execution: Execution) -> None:
         self._outbox = outbox
@@ -46,7 +45,7 @@ class Dampening:
         self._last = 0
 
     def changed(self, origin: str, number: int, request: UpdateAttribute, now: Milliseconds) -> None:
-        """A node has a new value, or says the same as before, which makes nobody wait longer."""
+        """Queue a node's new attribute value and restart the delay. An unchanged value does not restart it."""
         waiting = self._waiting.get(request.name)
         present = self._cib.transient(request.node).get(request.name)
         if waiting is not None:
@@ -64,7 +63,7 @@ class Dampening:
             self._outbox.say(origin, ForwardAnswer(number, Done(request.id, changed=False)))
 
     def over(self, number: int, now: Milliseconds) -> None:
-        """DAMPEN_TIMER fired: nothing has changed for long enough."""
+        """Write an attribute's queued values after its delay has expired, and answer the waiting requests."""
         name = next(name for name, waiting in self._waiting.items() if waiting.number == number)
         waiting = self._waiting.pop(name)
         requests: list[Request] = []
@@ -77,7 +76,7 @@ class Dampening:
             self._outbox.say(origin, ForwardAnswer(asked, Done(0)))
 
     def _tell(self, news: Dampened) -> None:
-        """Agents ask for the values of other nodes, too."""
+        """Send a queued value to the members, because agents can query the values of other nodes."""
         members = self._join.members
         if able := tuple(each.member.name for each in members if each.request and WAITING_VALUES in each.request.knows):
             self._outbox.put(Say(able, news))

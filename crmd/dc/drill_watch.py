@@ -1,7 +1,7 @@
-"""When the DC takes back a drill whose command is dead, and in which steps (a core).
+"""Decides when and how the DC rolls back a live drill whose command has died.
 
-Silence is measured on this node's own clock, from when it is DC: clocks of nodes may differ. Taking back too early
-harms nothing, since the command does nothing more once the mark is gone.
+Node clocks may differ, so the timeout runs on the local clock from the moment this node became DC. A premature rollback
+is harmless, because the command stops acting once the drill's mark is gone.
 """
 
 from __future__ import annotations
@@ -14,34 +14,34 @@ from crmd.drill_mark import RETURN_MS, SILENCE_MS, START_EVERY_MS, DrillMark
 from ipc.note import Note
 
 STARTS_WITHIN_S = 2 * 3600
-"""An older mark has come back with a backup or a checkpoint: who is off now may be meant to be."""
+"""The node of an older drill is not started. The mark may come from a backup, and the node may be down on purpose."""
 
 
 class Undo(Enum):
-    """What the DC does."""
+    """A step in the rollback of a live drill."""
 
     RELEASE = auto()
-    """End the drill's standby."""
+    """Take the node out of the standby that the drill set."""
     START = auto()
-    """Start the node's software over ssh."""
+    """Start the cluster software on the node over SSH."""
     ERASE = auto()
 
 
 class DrillSeen(msgspec.Struct, frozen=True):
-    """What the DC knows of a drill."""
+    """The state of a live drill as the DC observes it."""
 
     mark: DrillMark
     alive: str
-    """What the command has said last; empty: nothing, as when its node is lost."""
+    """The drill command's last keepalive value. It is empty if there is none, for example because its node was lost."""
     is_held: bool
     is_member: bool
     is_going: bool
-    """The node is being stopped or reset."""
+    """Whether the node is shutting down or being fenced."""
     age_s: int
 
 
 class DrillWatch:
-    """Owns since when the command is silent. Invariant: a drill that was given up is never waited for again."""
+    """Detects that a drill's command has stopped responding. Once a rollback has begun, it is never cancelled."""
 
     def __init__(self) -> None:
         self._key = self._alive = ""
@@ -49,7 +49,10 @@ class DrillWatch:
         self._given_up_at: int | None = None
 
     def look(self, seen: DrillSeen | None, now: int) -> list[Undo | Note]:
-        """`seen` None: there is no drill, or this node is not DC. What did not succeed is asked for again."""
+        """Return the rollback steps and log records that are due. A step is repeated until it has succeeded.
+
+        `seen` is None if there is no drill or this node is not the DC.
+        """
         if seen is None or seen.mark.key != self._key:
             self._key, self._heard_at, self._given_up_at = seen.mark.key if seen else "", now, None
         if seen is None:

@@ -1,9 +1,8 @@
-"""What a DC waits for where nothing fences: nodes that left the cluster and still stop what they ran (pure core).
+"""Delays scheduling while a lost node drains, if fencing is disabled.
 
-When the messaging process of a node dies alone, the node's executor stops everything, and somebody there tells the
-others how far that is (heartbeat's last words). Whatever the policy engine decided before the end could start a second
-time what still runs there: so it is not asked, but for the stops of a DC without quorum. How long that may last is the
-messaging layer's business.
+If only a node's heartbeat daemon dies, its executor stops all resources and a helper process reports the progress in
+crash announcements. Until the drain ends, a transition could start a resource that is still running there. The
+scheduler is therefore not run, except for the stops of a DC without quorum. The cluster stack limits the wait.
 """
 
 from __future__ import annotations
@@ -12,12 +11,12 @@ from crmd.states import State
 
 
 def holds_back(emptying: tuple[str, ...], state: State, *, fencing: bool) -> bool:
-    """Whether nothing is to be decided now. With fencing such a node is fenced, which is quicker and certain."""
+    """Return whether scheduling must wait for a draining node. With fencing enabled, the node is fenced instead."""
     return bool(emptying) and not fencing and state is State.POLICY_ENGINE
 
 
 def sentences(emptying: tuple[str, ...], *, fencing: bool) -> tuple[str, ...]:
-    """What people are told meanwhile."""
+    """Return the status notice that explains the wait for draining nodes."""
     if not emptying or fencing:
         return ()
     names = ", ".join(emptying)

@@ -1,9 +1,13 @@
-"""The DC's hands: does the actions of a transition, takes their results in, and counts failures.
+"""Executes the actions of transitions on the DC and processes their results.
 
-Three rules keep it safe. A result is in the CIB before it confirms anything. An action that needs a node to be down
-waits for the fencer's word and for the record of it. And nothing is begun that depends on what is in flight, whoever
-ordered it: this transition, an aborted one, or a DC before this one. What is soon over is waited for; beside what takes
-long, the policy engine is asked for the rest, and again as soon as it has ended.
+Three rules make this safe:
+
+1. A result is written to the CIB before it confirms an action.
+2. An action that requires a node to be down waits until the fencing has succeeded and is recorded.
+3. No action starts if it depends on an operation in flight, even one from an aborted transition or an earlier DC.
+
+The DC waits for quick operations. During a slow operation it schedules only the unrelated resources, and it runs the
+scheduler again when the operation finishes.
 """
 
 from __future__ import annotations
@@ -65,17 +69,17 @@ from pengine.graph import CRM_EVENT, PSEUDO_EVENT, Action, Busy, Graph
 
 PATIENCE_TIMER = Timer(Whose.DC, "patience")
 PATIENCE_MS = 500
-"""What is in flight for less than this may be over soon, as most operations are: then everything is decided at once."""
+"""How long to wait for operations in flight before scheduling around them. Most operations finish sooner."""
 _UNANSWERED_PROBE = (
     "; nobody knows whether {0} runs on {1}, so it counts as active there, and where it runs elsewhere as active twice"
 )
 
 
 class Execution:
-    """Owns the transition in progress and everything that is in flight in the cluster.
+    """Tracks the running transitions and all operations in flight in the cluster.
 
-    Invariant: no two transitions have anything unfinished for the same resource, nor for resources that were tied
-    together when the later one was decided.
+    Invariant: no two transitions have unfinished actions for the same resource, or for resources that were related when
+    the later transition was computed.
     """
 
     def __init__(
@@ -96,27 +100,29 @@ class Execution:
         self._uuid = uuid
         self._cib = cib
         self.number = first_transition
-        """Number of the newest transition; grows over the terms of one controller."""
+        """The number of the newest transition. It keeps increasing across the terms of one controller."""
         self._steps: Outbox[TransitionEffect] = Outbox()
-        """What the transition wants next."""
+        """The pending effects of the transitions."""
         self._transition: Transition | None = None
         self._older: list[Transition] = []
-        """Aborted ones in which something takes long, and parted ones, which go on."""
+        """Earlier transitions that are still open: aborted ones with slow operations, and detached ones that
+        continue.
+        """
         self._load = Load()
         self._patient_until = 0
-        """Until when PATIENCE_TIMER is set."""
+        """The time for which `PATIENCE_TIMER` is set."""
         self._told: frozenset[Busy] = frozenset()
-        """What the policy engine left out of its last decision."""
+        """The busy resources that were excluded from the last scheduler run."""
         self._offsets = FailureOffsets()
         self._adopted = ForeignOperations(outbox, self._load)
         self.results = ResultIntake(outbox, cib, routes, self)
         self.fencings = FencingOrders(outbox, me, cib, resets, self, join.joined, routes)
         self._recompute = Due.NOT
         self.disturbed_at: Milliseconds | None = None
-        """When the first thing happened that the last decision did not know; None: nothing did."""
+        """The time of the first event since the last scheduler run, or None."""
         self.repetition = Repetition()
         self.unfinished = 0
-        """How many actions of the last transition were not done."""
+        """The number of actions that the last transition did not complete."""
         self._join = join
         self.routes = routes
 
@@ -124,18 +130,18 @@ class Execution:
 
     @property
     def busy(self) -> bool:
-        """Whether anything is in flight, or about to be."""
+        """Whether any transition, inherited operation or received result is unfinished."""
         return bool(self._open or self._adopted or self.results.waiting)
 
     @property
     def _open(self) -> list[Transition]:
-        """The transitions that are not over, oldest first."""
+        """The unfinished transitions, oldest first."""
         newest = () if self._transition is None else (self._transition,)
         return [each for each in (*self._older, *newest) if not each.over]
 
     @property
     def busy_resources(self) -> frozenset[Busy] | None:
-        """The resources that can't be decided about; None where nothing can be."""
+        """The resources that must be excluded from scheduling, or None if the scheduler must not run at all."""
         newest = self._transition
         if self.results.waiting or (newest and not (newest.over or newest.aborted or newest.parted is not None)):
             return None
@@ -148,7 +154,7 @@ class Execution:
         return found
 
     def may_compute(self, now: Milliseconds) -> bool:
-        """Whether nothing is in flight but what takes long, and concerns only some resources."""
+        """Return whether the scheduler may run, which requires that only slow resource operations are in flight."""
         if not self.busy:
             return True
         if self.busy_resources is None:
@@ -161,19 +167,19 @@ class Execution:
         return now >= until
 
     def tell_busy(self) -> tuple[Busy, ...]:
-        """What the policy engine has to leave out of the decision for which it is asked now."""
+        """Return and remember the busy resources that the next scheduler run must exclude."""
         self._told = self.busy_resources or frozenset()
         return tuple(sorted(self._told))
 
     @property
     def left_out(self) -> str:
-        """The same for people: the kept input does not say why something was left out."""
+        """A log message suffix that names the excluded resources, which the saved scheduler input does not show."""
         names = dict.fromkeys(one.resource for one in sorted(self._told))
         return f"; what is in flight, and tied to it, is left out: {', '.join(names)}" if names else ""
 
     @property
     def is_as_told(self) -> bool:
-        """Whether nothing is in flight that the last decision did not know."""
+        """Whether every resource that is busy now was excluded from the last scheduler run."""
         busy_resources = self.busy_resources
         return busy_resources is not None and busy_resources <= self._told
 
@@ -183,7 +189,7 @@ class Execution:
         return self._transition.graph if self._transition is not None else None
 
     def under_way(self, nodes: set[str] | None = None) -> list[UnderWay]:
-        """The operations that have no result yet, whoever ordered them; on these nodes, or on all."""
+        """Return the operations in flight, including inherited ones, on the given nodes or on all nodes."""
         found = [each for each in self._adopted.under_way() if nodes is None or each.node in nodes]
         for transition in self._open:
             for action in transition.in_flight:
@@ -195,10 +201,10 @@ class Execution:
         return found
 
     def look_at_ended(self, now: Milliseconds) -> None:
-        """Where something has ended that the last decision left out, there is more to decide.
+        """Request a scheduler run if a resource that the last run excluded is no longer busy.
 
-        The transition that was begun beside it goes on. If it was aborted, two chains of steps that take long could
-        end each other for ever, each after its first step.
+        The current transition continues if possible. Aborting it could make two chains of slow actions abort each other
+        indefinitely, each after its first step.
         """
         if not self._told:
             return
@@ -213,18 +219,18 @@ class Execution:
         self.look_again(now)
 
     def look_again(self, now: Milliseconds) -> None:
-        """There is more to decide, and what was decided still holds."""
+        """Request another scheduler run without aborting the current transition."""
         self._recompute = Due.NOW
         if self.disturbed_at is None:
             self.disturbed_at = now
 
     def take_recompute(self) -> Due:
-        """Whether to compute again, by what came up since the last call."""
+        """Return and clear the pending request for a scheduler run."""
         due, self._recompute = self._recompute, Due.NOT
         return due
 
     def prepare(self, graph: Graph) -> int:
-        """A new graph is to be carried out, beside what it leaves out; returns the number of its actions."""
+        """Create a transition for `graph`, alongside any unfinished ones, and return its number of actions."""
         assert self.is_as_told, "a transition begins while something is in flight that it does not know"
         self._older = self._open
         self.number += 1
@@ -234,7 +240,7 @@ class Execution:
         actions = [action for synapse in graph.synapses for action in synapse.actions]
         self.repetition.decided(actions)
         if not actions:
-            # There is nothing to begin, and so nothing that a change could end, nor anything left undone.
+            # An empty transition is complete at once, and can be neither aborted nor left unfinished.
             self.unfinished = 0
             self._transition.over = True
         return len(actions)
@@ -249,9 +255,9 @@ class Execution:
     def abort(
         self, reason: str, now: Milliseconds, priority: int = INFINITY, due: Due = Due.NOW, *, own: bool = False
     ) -> None:
-        """Start nothing more of a lower priority; compute again when what is in flight has ended.
+        """Abort the open transitions and request a scheduler run. Actions below `priority` no longer start.
 
-        `own`: it came of the transition itself, and the next one may find all as it was.
+        `own` means that the transition caused the abort itself, so the next transition may be a repetition.
         """
         if not own:
             self.repetition.happened()
@@ -276,7 +282,7 @@ class Execution:
                 self._drop_waiting_fencing(action, now)
 
     def node_away(self, node: str, now: Milliseconds) -> None:
-        """A node does not answer for a moment or for good: what it was doing is told when it joins again."""
+        """Fail the actions in flight on an unavailable node. The node reports their outcome if it rejoins."""
         nodes = (node, *self.routes.inside(node))
         for each in nodes:
             self._adopted.drop(each)
@@ -298,8 +304,11 @@ class Execution:
         return frozenset(each.operation.resource for each in self.under_way({node, *self.routes.inside(node)}))
 
     def inside(self, host: str, table: ResourceTable | None, parts: dict[str, NodesPart]) -> list[Request]:
-        """What is to be written of the nodes of bundles when their host joins. Takes out of `parts` those that are
-        elsewhere by now: their container is found twice, and stopped."""
+        """Return the CIB updates for the bundle nodes on a joining host.
+
+        Bundle nodes that have since moved to another host are removed from `parts`. The scheduler finds their container
+        active twice and stops it.
+        """
         requests = self.routes.held_by(table) if table is not None and self._join.find(host) is not None else []
         for node in self.routes.inside(host) if table is not None else ():
             parts.setdefault(node, NodesPart())
@@ -315,7 +324,7 @@ class Execution:
         return requests
 
     def take_over(self, parts: dict[str, NodesPart], table: ResourceTable | None, now: Milliseconds) -> None:
-        """Of a node that joins: nothing is decided about what is in flight, and what is not recorded is written."""
+        """Track a joining node's operations in flight, and write its unrecorded results."""
         host = next(iter(parts))
         for node, part in parts.items():
             found = (UnderWay(node, each, under_way_since(self._cib, node, each, now)) for each in part.in_flight)
@@ -330,7 +339,10 @@ class Execution:
         return node == host or ((container := self.routes.container(node)) is not None and container.host == host)
 
     def came(self, host: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
-        """Results of an executor that has joined. Those from a container that is gone say nothing any more."""
+        """Accept results from a joined executor.
+
+        Results from a container that is gone are acknowledged and discarded.
+        """
         for node, part in containers.by_node(host, None, results).items():
             if not self._runs_on(node, host):
                 self.routes.say(host, Recorded(tuple(map(result_key, part.results))))
@@ -338,7 +350,7 @@ class Execution:
                 self.results.came(node, tuple(part.results), now)
 
     def _go_on(self, now: Milliseconds) -> None:
-        """Do what the transitions want next, after anything was said to one of them."""
+        """Perform the pending effects of the transitions. Call this after every change to a transition."""
         if self._older:
             for transition in self._open:
                 transition.go_on(now)
@@ -360,7 +372,7 @@ class Execution:
             self._recompute = Due.NOW
         self._outbox.put(transition_ended(effect))
 
-    # doing
+    # Executing actions
 
     def _fire(self, action: Action, key: str, now: Milliseconds) -> None:
         node = action.node_name or ""
@@ -388,7 +400,7 @@ class Execution:
             self.routes.say(node, Order(stamp, operation_of(action, key)))
 
     def _note_order(self, action: Action, key: str, node: str) -> None:
-        """An earlier transition may go on beside the newest one: the key says whose the action is."""
+        """Log an action request. The transition number comes from `key`, because several transitions may be open."""
         parsed = TransitionKey.parse(key)
         number = self.number if parsed is None else parsed.transition
         self._outbox.note(
@@ -419,7 +431,7 @@ class Execution:
                     Upkeep("clearing a fail count"), [*self._cib.delete_transient(node, names), *recorded]
                 )
                 if recorded:
-                    # The decision went by what is now forgotten: without it there may be more to do.
+                    # The transition was computed with this failure, so clearing it may allow further actions.
                     self._recompute = Due.NOW
             case "lrm_delete":
                 self._outbox.write(Upkeep("removing a history"), self._cib.delete_resource_history(node, resource))
@@ -439,7 +451,7 @@ class Execution:
         self.abort(f"{action.task_key}: {why}", now, own=True)
 
     def lost(self, number: int, identity: int, now: Milliseconds) -> None:
-        """ACTION_TIMER fired: an action of a transition has no result in time."""
+        """Fail an action whose result did not arrive in time, and abort the transition."""
         transition, action = self._transition_of(number), self.in_flight(number, identity)
         if transition is None or action is None:
             return
@@ -458,17 +470,17 @@ class Execution:
         self.abort(f"{action.task_key} was lost", now, own=True)
 
     def foreign_lost(self, now: Milliseconds) -> None:
-        """FOREIGN_TIMER fired: what others ordered has no result in time."""
+        """Record failures for the inherited operations whose results are overdue."""
         for node, operation in self._adopted.lost(now):
             self._record_lost(node, operation)
 
     def fence_again(self, number: int, identity: int, now: Milliseconds) -> None:
-        """FENCE_RETRY_TIMER fired: the pause after a failed fencing is over."""
+        """Retry a fencing action after the backoff that follows a failure."""
         if action := self.in_flight(number, identity):
             self.fencings.pause_over(action, now)
 
     def _record_lost(self, node: str, operation: Operation) -> None:
-        """Write a failed result where there will be none, so that the policy engine recovers or probes."""
+        """Record a timeout for an operation whose result was lost, so that the scheduler recovers the resource."""
         why = "no result came back from the node"
         self._record(node, operation, OcfExit.GENERIC, OperationStatus.TIMEOUT, why, operation.timeout_ms)
 
@@ -481,21 +493,24 @@ class Execution:
         self.results.write(node, (result,))
 
     def _transition_of(self, number: int) -> Transition | None:
-        """The newest transition, or one before it that is not over."""
+        """Return the transition with this number if it is the newest one or is still open."""
         newest = self._transition
         if newest is not None and newest.number == number:
             return newest
         return next((each for each in self._older if each.number == number and not each.over), None)
 
     def _that_ordered(self, result: Finished) -> Transition | None:
-        """The transition that a result belongs to; None if it is none of these."""
+        """Return the tracked transition that requested a result's operation, or None."""
         key = TransitionKey.parse(result.operation.transition_key)
         return self._transition_of(key.transition) if key is not None and key.uuid == self._uuid else None
 
     # results
 
     def judge(self, node: str, result: Finished) -> Judgement:
-        """What a result means for the transition that ordered it. No node confirms what another was to do."""
+        """Classify a result against the transition that requested it.
+
+        A result from the wrong node confirms no action.
+        """
         judgement = judge(result, transition := self._that_ordered(result), self._uuid, self._offsets)
         action = transition.action(judgement.action) if transition and judgement.action is not None else None
         if action is not None and action.node_name != node:
@@ -503,11 +518,11 @@ class Execution:
         return judgement
 
     def landed(self, node: str, result: Finished) -> None:
-        """The CIB has a result: its operation is waited for no more."""
+        """Stop waiting for an inherited operation whose result is now in the CIB."""
         self._adopted.ended(node, result.operation.transition_key, result.operation.resource)
 
     def heed(self, node: str, result: Finished, judgement: Judgement, now: Milliseconds) -> None:
-        """Go on by a result that is in the CIB."""
+        """Apply a recorded result to its transition: confirm the action, or log the failure and abort."""
         operation = result.operation
         what = f"{operation.resource}_{operation.action}_{operation.interval_ms} on {node}"
         if judgement.verdict == "known":
@@ -539,7 +554,7 @@ class Execution:
         self.abort(f"{what}: {judgement.verdict} result {result.exit_code}", now, own=own)
 
     def order_done(self, node: str, done: OrderDone, now: Milliseconds) -> None:
-        """A member answered an order whose outcome is no result for the CIB."""
+        """Handle a node's reply to an action request that produces no operation result."""
         for each in (node, *self.routes.inside(node)) if self._adopted else ():
             for operation in self._adopted.ended(each, done.key):
                 self._not_under_way(each, operation.resource, done.key)
@@ -548,7 +563,7 @@ class Execution:
             return
         container = self.routes.container(action.node_name or "") if action.node_name != node else None
         if action.node_name != node and (container is None or container.host != node):
-            return  # a remote machine can't answer for others
+            return  # A remote node must not answer for another node.
         node = action.node_name or ""
         if action.resource is not None:
             self._not_under_way(node, action.resource.id, done.key)
@@ -570,7 +585,7 @@ class Execution:
             self._go_on(now)
 
     def _not_under_way(self, node: str, resource: str, key: str) -> None:
-        """An operation ended without a result that would stand where it is recorded as under way."""
+        """Delete the pending entry of an operation that ended without a result to replace it."""
         if requests := self._cib.delete_under_way(node, resource, key):
             self._outbox.write(Upkeep("what is not under way any more"), requests)
 
@@ -582,7 +597,7 @@ class Execution:
         return None, None
 
     def action_written(self, purpose: ActionWritten, ok: bool, now: Milliseconds) -> None:
-        """The CIB's part of an action is done."""
+        """Confirm or fail an action after its CIB update has finished."""
         transition = self._transition_of(purpose.transition)
         if transition is not None:
             end = transition.confirm if ok else transition.fail
@@ -593,25 +608,25 @@ class Execution:
 
     @property
     def stonith_timeout_ms(self) -> int:
-        """For each action on each device, as the graph in progress says."""
+        """The current transition's timeout for each action on each fence device."""
         assert self._transition is not None
         return self._transition.graph.stonith_timeout_ms
 
     def in_flight(self, transition: int, identity: int) -> Action | None:
-        """An action that waits for its result."""
+        """Return the given action if it is waiting for its result, or None."""
         ordered = self._transition_of(transition)
         waits = ordered is not None and ordered.progress(identity) is Progress.IN_FLIGHT
         return ordered.action(identity) if ordered is not None and waits else None
 
     def end(self, action: Action, now: Milliseconds, *, done: bool) -> None:
-        """An action in flight is done, or failed."""
+        """Confirm or fail an action in flight in the newest transition."""
         assert self._transition is not None
         end = self._transition.confirm if done else self._transition.fail
         end(action.id, now)
         self._go_on(now)
 
     def _drop_waiting_fencing(self, action: Action, now: Milliseconds) -> None:
-        """A fencing that only waits for its next attempt is not in flight: an abort need not wait for it."""
+        """Fail a fencing action that is only waiting for a retry, so that it does not delay an abort."""
         is_fencing = action.task == "stonith" and action.kind == CRM_EVENT
         if is_fencing and not self.fencings.is_asked(self.number, action):
             self._outbox.cancel(FENCE_RETRY_TIMER.of(self.number, action.id))

@@ -1,6 +1,7 @@
-"""What the DC has the fencer do, and the one place where a node becomes known to be down.
+"""Sends the DC's fencing requests to the fencer, and records fenced nodes as down.
 
-A success ends one life of its target, and counts whoever asked for it. A failure is tried again with growing pauses.
+A successful fencing ends one incarnation of its target, regardless of who requested it. A failed attempt is retried
+with exponential backoff.
 """
 
 from __future__ import annotations
@@ -23,14 +24,17 @@ from pengine.graph import Action
 from stonith.device import FenceAction
 
 FENCE_RETRY_TIMER = Timer(Whose.DC, "fence")
-"""For the pause after a failed attempt: about the number of the transition and the action's id."""
+"""The backoff timer after a failed attempt, keyed by transition number and action ID."""
 
 FENCED_HERE_TIMER = Timer(Whose.DC, "fenced-here")
-"""For OWN_REBOOT_MS: about the request's number and the life that is said to be over."""
+"""The timer for `OWN_REBOOT_MS`, keyed by request number and the fenced generation."""
 
 OWN_REBOOT_MS = 100
-"""What a member is given that was fenced and still took orders. If it was not reset (the device is wrong, or cuts off
-disks alone), it hears of it meanwhile and reboots, before others start what it runs."""
+"""The delay before recovering from the fencing of a member that is still joined.
+
+The member may have survived, because the device is misconfigured or only cuts off its storage. The delay lets it learn
+of its fencing and reboot before its resources start elsewhere.
+"""
 
 FENCE_BACKOFF_FIRST_MS = 1000
 FENCE_BACKOFF_MAX_MS = 60_000
@@ -38,27 +42,27 @@ _FENCE_ACTIONS: dict[str, FenceAction] = {"off": "off", "on": "on", "reboot": "r
 
 
 class Transitions(Protocol):
-    """The execution, as far as fencing concerns it."""
+    """The part of `Execution` that fencing requests use."""
 
     @property
     def number(self) -> int:
-        """The newest transition's."""
+        """The number of the newest transition."""
 
     @property
     def stonith_timeout_ms(self) -> int:
-        """What its graph says."""
+        """The fencing timeout of the newest transition."""
 
     def in_flight(self, transition: int, identity: int) -> Action | None:
-        """An action that waits for its result."""
+        """Return the given action if it is waiting for its result, or None."""
 
     def end(self, action: Action, now: Milliseconds, *, done: bool) -> None:
-        """It is done, or failed."""
+        """Confirm or fail an action in flight."""
 
     def abort(self, reason: str, now: Milliseconds) -> None:
-        """Start nothing more, and compute again."""
+        """Abort the open transitions and request a scheduler run."""
 
     def node_away(self, node: str, now: Milliseconds) -> None:
-        """What a node was doing will have no result."""
+        """Fail the actions in flight on an unavailable node."""
 
     def remote_lost(self, node: str, now: Milliseconds) -> None:
         """Handle the loss of a joined remote node's link."""
@@ -66,18 +70,18 @@ class Transitions(Protocol):
 
 @dataclass(slots=True)
 class _Fencing:
-    """A request that the fencer has."""
+    """An outstanding fencing request."""
 
     target: str
     action: FenceAction
     transition: int
     action_id: int
     elsewhere: bool = False
-    """Another member's fencer is at it, for a DC of the past: its outcome is waited for instead of a second reset."""
+    """Whether another member is already fencing the target for an earlier DC, in which case its result is awaited."""
 
 
 class FencingOrders:
-    """Owns the requests of one term."""
+    """Tracks the fencing requests of one DC term."""
 
     def __init__(
         self,
@@ -89,7 +93,7 @@ class FencingOrders:
         joined: Callable[[str], bool],
         routes: Routes,
     ) -> None:
-        """`joined` tells who takes orders."""
+        """Create the tracker. `joined` returns whether a member has completed its join."""
         self._joined = joined
         self._routes = routes
         self._outbox = outbox
@@ -102,12 +106,12 @@ class FencingOrders:
         self._failures: dict[str, int] = {}
         self._not_before: dict[str, Milliseconds] = {}
         self.fenced: dict[str, int] = {}
-        """Nodes that were fenced, with the life that ended; they may still be in the view for a moment."""
+        """The fenced generation of each fenced node. Such a node may briefly remain in the view."""
 
-    # asking
+    # Requests
 
     def fire(self, action: Action, now: Milliseconds) -> None:
-        """Have a node fenced, now or after the pause that follows a failure."""
+        """Request a node's fencing, either now or when the backoff from its last failure ends."""
         target, transition = action.node_name or "", self._transitions.number
         wait_until = self._not_before.get(target, Milliseconds(0))
         if wait_until > now:
@@ -130,22 +134,22 @@ class FencingOrders:
         )
 
     def pause_over(self, action: Action, now: Milliseconds) -> None:
-        """The pause after a failure has passed."""
+        """Retry a fencing action whose backoff has ended."""
         self._not_before.pop(action.node_name or "", None)
         self.fire(action, now)
 
     def devices_changed(self) -> None:
-        """Other devices are configured: what failed is worth a new attempt at once."""
+        """Reset the backoff and failure counts, because the changed fence devices may succeed."""
         self._not_before.clear()
         self._failures.clear()
 
     def is_asked(self, transition: int, action: Action) -> bool:
-        """Whether somebody is at it; otherwise it only waits for its next attempt."""
+        """Return whether a fencer is working on this action, as opposed to the action waiting for a retry."""
         asked = ((entry.transition, entry.action_id) for entry in self._requests.values())
         return (transition, action.id) in asked
 
     def resets_changed(self, now: Milliseconds) -> None:
-        """The other members' fencers are at something else: what they ended without success is to be done here."""
+        """Take over the fencing actions that another member's fencer ended without success."""
         for identity, entry in list(self._requests.items()):
             known = self.fenced.get(entry.target) == self._resets.last_seen(entry.target)
             if not entry.elsewhere or known or self._resets.by_another(entry.target, self._me):
@@ -157,14 +161,13 @@ class FencingOrders:
     # outcomes
 
     def known_down(self, target: str, action: FenceAction, life: int, now: Milliseconds) -> None:
-        """A node was fenced, or a person confirmed that it is down, and this transition had not asked for it."""
+        """Record a fencing or a manual confirmation that the current transition did not request."""
         self._last += 1
         self._requests[self._last] = _Fencing(target, action, 0, 0)
         self.done(self._last, True, "", life, now)
 
     def done(self, identity: int, ok: bool, reason: str, life: int, now: Milliseconds) -> None:
-        """The fencer's word: this life of the target is over. Only here, and only on success, does a node become known
-        to be down."""
+        """Handle the result of fencing generation `life` of a node. Only a success here marks a node as fenced."""
         entry = self._requests.get(identity)
         if entry is None:
             return
@@ -183,14 +186,14 @@ class FencingOrders:
             self._over(identity, life, now)
 
     def had_time_to_reboot(self, identity: int, life: int, now: Milliseconds) -> None:
-        """FENCED_HERE_TIMER fired."""
+        """Record a joined member as fenced after it has had time to reboot itself."""
         if identity in self._requests:
             self._over(identity, life, now)
 
     def _over(self, identity: int, life: int, now: Milliseconds) -> None:
         entry = self._requests[identity]
         if self._resets.last_seen(entry.target) != life:
-            # It has lived again since a device began, and whether that life was ended too can't be known.
+            # The target restarted after the device began, so its new incarnation may not have been fenced.
             del self._requests[identity]
             if action := self._transitions.in_flight(entry.transition, entry.action_id):
                 self._transitions.end(action, now, done=False)
@@ -213,7 +216,7 @@ class FencingOrders:
         self._outbox.write(FencedRecorded(entry.target), down)
 
     def _unfenced(self, entry: _Fencing, now: Milliseconds) -> None:
-        """A node has its disks back. Without a record of it the next decision would have that done again."""
+        """Record that a node was unfenced. Without the record, the next scheduler run would unfence it again."""
         action = self._transitions.in_flight(entry.transition, entry.action_id)
         if action is None:
             self._transitions.abort(f"{entry.target} was unfenced", now)
@@ -223,7 +226,7 @@ class FencingOrders:
         self._outbox.write(written, self._cib.unfenced(entry.target, *digests))
 
     def written(self, purpose: FencedRecorded, ok: bool, now: Milliseconds) -> None:
-        """A node's death is in the CIB: what waited for it may go on."""
+        """Complete a node's fencing actions once the CIB records it as down, or fail them if the write failed."""
         for identity, entry in list(self._requests.items()):
             if entry.target != purpose.target or entry.action == "on":
                 continue
@@ -240,9 +243,10 @@ class FencingOrders:
             self._transitions.abort(f"{entry.target} was fenced", now)
 
     def _failed(self, entry: _Fencing, reason: str, now: Milliseconds) -> None:
-        """Try again with growing pauses, up to stonith-max-attempts; after that only when something else is to be done.
+        """Log a failed fencing attempt and schedule a retry with exponential backoff.
 
-        The rest of the transition goes on then: what needs the node to be down waits for it.
+        After stonith-max-attempts failures, only another scheduler run triggers a retry. The rest of the transition
+        then continues, except for the actions that require the node to be down.
         """
         failures = self._failures.get(entry.target, 0) + 1
         self._failures[entry.target] = failures

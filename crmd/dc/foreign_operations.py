@@ -1,4 +1,4 @@
-"""Operations that are in flight and that no transition of this term ordered: members tell of them in their join."""
+"""Tracks operations that joining nodes report as in flight, such as those that an earlier DC requested."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pengine.graph import Busy
 
 FOREIGN_TIMER = Timer(Whose.DC, "foreign")
 _GRACE_MS = 60_000
-"""So long after its timeout an operation counts as lost."""
+"""An operation is considered lost this long after its timeout."""
 
 
 class _Adopted(NamedTuple):
@@ -25,7 +25,10 @@ class _Adopted(NamedTuple):
 
 
 class ForeignOperations:
-    """Owns them, by all that a member may say of one: what a node orders itself has the same key each time."""
+    """The operations in flight that the DC inherited from joining nodes.
+
+    They are matched by node, transition key and resource, because operations that a node starts itself share one key.
+    """
 
     def __init__(self, outbox: DcOutbox, load: Load) -> None:
         self._outbox = outbox
@@ -36,12 +39,12 @@ class ForeignOperations:
         return bool(self._open)
 
     def under_way(self) -> list[UnderWay]:
-        """All of them."""
+        """Return all inherited operations that are still in flight."""
         return [each.what for each in self._open]
 
     @property
     def busy(self) -> frozenset[Busy]:
-        """The resources that they concern."""
+        """The resources that have an inherited operation in flight."""
         return frozenset(
             Busy(what.operation.resource, node)
             for what, _ in self._open
@@ -50,11 +53,11 @@ class ForeignOperations:
 
     @property
     def newest(self) -> Milliseconds:
-        """When the last one began."""
+        """The start time of the most recent inherited operation."""
         return max((each.what.since for each in self._open), default=Milliseconds(0))
 
     def take(self, node: str, found: Iterable[UnderWay], now: Milliseconds) -> None:
-        """A member that joins has these, and no others."""
+        """Replace a node's inherited operations with those that it reported when joining."""
         self.drop(node)
         for what in found:
             operation = what.operation
@@ -64,11 +67,11 @@ class ForeignOperations:
         self._set_timer()
 
     def drop(self, node: str) -> None:
-        """A member does not answer: it will tell again, or its fencing tells the truth."""
+        """Stop tracking an unavailable node's operations. The node will either report them again or be fenced."""
         self._end([each for each in self._open if each.what.node == node])
 
     def ended(self, node: str, key: str, resource: str | None = None) -> list[Operation]:
-        """A member says that an order is done; returns those of these that it means."""
+        """Remove and return the operations that match a node's report of completion."""
         return self._end(
             [
                 each
@@ -79,7 +82,7 @@ class ForeignOperations:
         )
 
     def lost(self, now: Milliseconds) -> list[tuple[str, Operation]]:
-        """FOREIGN_TIMER fired: those that have no result in time, with their nodes."""
+        """Remove and return the overdue operations, each with its node."""
         late = [each for each in self._open if each.deadline <= now]
         self._end(late)
         return [(each.what.node, each.what.operation) for each in late]

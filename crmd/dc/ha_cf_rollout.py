@@ -1,7 +1,7 @@
-"""Changes of ha.cf and authkeys on all members, for tools: one after the other, and first as a trial.
+"""Applies changes to ha.cf and authkeys on all members, one change at a time.
 
-A change is made only where the trial says that it can be made everywhere, and that the members hear each other then:
-nobody seals with a key before all have it, and none is dropped with which anybody seals.
+A dry run comes first. The change is applied only if it succeeds on every member and the members can still communicate
+afterwards: no node may use a key that another node lacks.
 """
 
 from __future__ import annotations
@@ -21,16 +21,16 @@ from ipc.units import Milliseconds
 
 FILES_TIMER = Timer(Whose.DC, "files")
 ANSWER_MS = 60_000
-"""For names in ha.cf that are looked up."""
+"""How long to wait for a member. It allows for slow resolution of the host names in ha.cf."""
 NOT_ALL = (
     "this takes a cluster whose members are all up, have joined, and are of a version that can do it",
     ("update nodes of version 0.1.0 first, or change the files on each node and restart it, one after the other",),
 )
-"""What is said, and what to do."""
+"""The error message and advice for a cluster in which some member cannot apply the change."""
 
 
 class FileChanges:
-    """Owns the change that is being made, and those that wait for it."""
+    """Queues changes to ha.cf and authkeys, and rolls each one out to all members."""
 
     def __init__(self, outbox: DcOutbox, term: Term, cib: CibView, join: Join) -> None:
         self._outbox = outbox
@@ -38,14 +38,14 @@ class FileChanges:
         self._cib = cib
         self._join = join
         self._queue: deque[tuple[str, int, ChangeFiles]] = deque()
-        """The first is being made."""
+        """The queued changes. The first one is in progress."""
         self._number = 0
         self._trial = True
         self._answers: dict[str, FilesTaken | None] = {}
-        """None: it has not answered yet."""
+        """Each member's reply, or None while it is outstanding."""
 
     def asked(self, origin: str, message: Forward, request: ChangeFiles, now: Milliseconds) -> None:
-        """A tool wants a change."""
+        """Queue a client's change, and start it if no other change is in progress."""
         self._queue.append((origin, message.number, request))
         if len(self._queue) == 1:
             self._begin(now)
@@ -67,20 +67,20 @@ class FileChanges:
         self._outbox.timer(FILES_TIMER, now + ANSWER_MS)
 
     def answered(self, sender: str, taken: FilesTaken, now: Milliseconds) -> None:
-        """A member said what came of it."""
+        """Record a member's result for the current change or its dry run."""
         if taken.number == self._number and self._answers.get(sender, taken) is None:
             self._answers[sender] = taken
             self._go_on(now)
 
     def away(self, name: str, now: Milliseconds) -> None:
-        """A member's controller ended: it will not answer."""
+        """Record a failure for a member whose controller exited before replying."""
         if name in self._answers and self._answers[name] is None:
             text = "its controller ended before it had answered"
             self._answers[name] = FilesTaken(self._number, ok=False, problems=(text,))
             self._go_on(now)
 
     def expired(self, now: Milliseconds) -> None:
-        """FILES_TIMER fired."""
+        """Record a failure for each member that has not replied in time."""
         late = FilesTaken(self._number, ok=False, problems=(f"it did not answer within {ANSWER_MS // 1000} s",))
         self._answers = {name: taken or late for name, taken in self._answers.items()}
         self._go_on(now)
@@ -122,8 +122,10 @@ def _unsafe_switch(answers: dict[str, FilesTaken]) -> list[str]:
 
 
 def _apart(answers: dict[str, FilesTaken]) -> list[str]:
-    """Who would seal with a key that others have not. Whatever is changed, each member goes on with its files as a
-    whole, and somebody may have edited them."""
+    """Return an error for each member that would use a key that other members lack.
+
+    This is checked for every change, because members reload their entire files, including any manual edits.
+    """
     keys = {name: taken.keys for name, taken in answers.items() if taken.keys is not None}
     problems = []
     for name, own in keys.items():

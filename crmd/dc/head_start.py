@@ -1,7 +1,7 @@
-"""Two nodes that lost each other, and may both be alive: only one of them may have the other one fenced.
+"""Computes the fencing delay that prevents the nodes of a two-node cluster from fencing each other.
 
-Both know from the CIB who ran more. The one that ran less gives the other a head start: if that one is alive, it has us
-fenced meanwhile. The fencer does not wait where a device says that the target is off.
+Both nodes know from the CIB which of them ran more resources. The node with fewer resources waits, so its peer fences
+it first if the peer is alive. The fencer skips the delay if a device reports that the target is already off.
 """
 
 from __future__ import annotations
@@ -11,13 +11,16 @@ from collections.abc import Callable, Collection
 from heartbeat.messages import Quorum
 
 HEAD_START_MS = 5000
-"""Longer than most devices take. `pcmk_delay_base` and `priority-fencing-delay` replace it."""
+"""The default delay, which is longer than most devices need.
+
+`pcmk_delay_base` and `priority-fencing-delay` replace it.
+"""
 
 
 def head_start_ms(
     quorum: Quorum, members: Collection[str], me: str, target: str, running_on: Callable[[str], int]
 ) -> int:
-    """How long the target is spared. `running_on`: how many resources a node had when both last knew."""
+    """Return how long to wait before fencing `target`. `running_on` returns a node's last known resource count."""
     if quorum.expected != 2 or quorum.basis != "two_node" or quorum.undisputed or target in members:
         return 0
     mine, its = running_on(me), running_on(target)

@@ -1,4 +1,4 @@
-"""How much is in flight in the cluster, by whichever transition: limits count all of it."""
+"""Counts the actions in flight across all transitions, to enforce the concurrency limits."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ from collections import Counter
 
 
 class Load:
-    """Counts. What is added is taken away by the same words."""
+    """Counters of the actions in flight, in total and per node."""
 
     def __init__(self) -> None:
         self.all = 0
-        """Everything that has no result yet."""
+        """The total number of actions in flight."""
         self.jobs: Counter[str] = Counter()
-        """Operations by the node whose executor has them."""
+        """The number of operations in flight on each node's executor."""
         self.migrating: Counter[str] = Counter()
-        """Migrations by the nodes that take part."""
+        """The number of live migrations in which each node takes part."""
 
     def add(self, executor: str | None, migration: tuple[str, ...], sign: int = 1) -> None:
-        """Something begins, or ends (-1); `executor`: the node that runs it, if one does."""
+        """Count an action that starts or, with `sign=-1`, ends. `executor` is the node that runs it, if any."""
         self.all += sign
         if executor is not None:
             self.jobs[executor] += sign

@@ -1,11 +1,12 @@
-"""How a DC takes members in: for each member of the view where its join stands.
+"""The DC's side of the join protocol, which tracks the join phase of each member.
 
-The DC decides nothing while a member is on its way (OFFERED, REQUESTED, ACKED), or is away for a moment (ABSENT: its
-controller is being restarted). A bound ends each of these waits; then the member counts as GONE: part of the view, but
-with nobody to take orders, and the policy engine says what that means.
+The scheduler does not run while a member is joining (OFFERED, REQUESTED, ACKED) or its controller is restarting
+(ABSENT). After a timeout the member becomes GONE: it is still in the view but cannot run actions, and the scheduler
+decides how to recover.
 
-Without fencing that engine starts elsewhere at once what a member that is gone still runs. A member of the view has a
-living messaging layer, which has everything stopped before it says `gone`: it is waited for, for UNFENCED_BOUND_MS.
+Without fencing, the scheduler would immediately restart a GONE member's resources elsewhere. The member's heartbeat
+daemon is still alive and stops all resources before it reports `gone`, so the DC waits up to `UNFENCED_BOUND_MS` for
+that report.
 """
 
 from __future__ import annotations
@@ -25,21 +26,23 @@ from lrmd.messages import Finished
 
 JOIN_TIMER = Timer(Whose.DC, "join")
 UNFENCED_BOUND_MS = 90_000
-"""Without fencing: how long a member of the view may take to come back or to say that its controller is gone. Longer
-than its messaging layer needs to find that a controller hangs, and to have everything stopped."""
+"""Without fencing, how long to wait for a member to rejoin or to report that its controller is gone.
+
+This exceeds the time that its supervisor needs to detect a hung controller and stop all resources.
+"""
 
 
 class JoinPhase(Enum):
-    """Where a member's join stands."""
+    """The progress of a member's join."""
 
     OFFERED = "offered"
     REQUESTED = "requested"
     ACKED = "acknowledged"
     CONFIRMED = "confirmed"
     ABSENT = "absent"
-    """Its controller is being started or restarted."""
+    """The member's controller is starting or restarting."""
     GONE = "gone"
-    """Its controller did not come (back) in time."""
+    """The member's controller did not join in time."""
 
 
 _EVER, _NEVER = Milliseconds(0), Milliseconds(2**62)
@@ -53,18 +56,18 @@ class JoinMember:
     member: Member
     phase: JoinPhase
     deadline: Milliseconds
-    """Until when OFFERED, ACKED or ABSENT is waited for."""
+    """When the OFFERED, ACKED or ABSENT phase times out."""
     request: JoinRequest | None = None
     recorded: bool = False
-    """Whether the state that it told is in the CIB."""
+    """Whether the member's reported state has been written to the CIB."""
     missed: bool = False
-    """Whether people were told that it does not answer."""
+    """Whether the member's failure to respond has been logged."""
     since: Milliseconds = _EVER
-    """When it was last seen to be away, or was offered to."""
+    """When the member entered its current waiting phase."""
 
 
 class Join:
-    """The joins of one DC's term."""
+    """Tracks the joins of all members during one DC term."""
 
     def __init__(
         self,
@@ -76,7 +79,7 @@ class Join:
         join_bound_ms: int,
         restart_bound_ms: int,
     ) -> None:
-        """`incarnation` is this node's controller's, which makes the offers."""
+        """Create the tracker. `incarnation` identifies the local controller process in join offers."""
         self._outbox = outbox
         self.term = term
         self._me = me.name
@@ -84,12 +87,12 @@ class Join:
         self._join_bound_ms = join_bound_ms
         self._restart_bound_ms = restart_bound_ms
         self.fencing = True
-        """Whether a member that counts as gone is fenced before anything of it is recovered; the DC keeps it true."""
+        """Whether a GONE member is fenced before its resources are recovered. The coordinator keeps this up to date."""
         self._members: dict[str, JoinMember] = {}
         self._known: dict[str, Member] = {}
         self._previous = NO_TERM
         self._answered_at = _EVER
-        """When a member last answered what it was asked."""
+        """When any member last replied during the join."""
 
     def begin(
         self,
@@ -100,15 +103,14 @@ class Join:
         known: dict[str, Member] | None = None,
         previous: Term = NO_TERM,
     ) -> None:
-        """Begin the term: offer to every member whose controller is there; wait for those that are being started.
+        """Send an offer to each member whose controller is running, and wait for the controllers that are starting.
 
-        `known` are the members whose state was recorded in this node's earlier term `previous`: they need not tell it
-        all again.
+        Members in `known` were recorded in this node's `previous` term and need not report their full state again.
         """
         self._known, self._previous = dict(known or {}), previous
         for member in members:
             if member.name == self._me:
-                # Our own state is waited for without a bound: a DC without its executor decides nothing.
+                # The local join has no timeout, because a DC must not schedule without its own executor's state.
                 phase = JoinPhase.REQUESTED if own is not None else JoinPhase.OFFERED
                 self._members[member.name] = JoinMember(member, phase, _NEVER, own)
             else:
@@ -117,14 +119,14 @@ class Join:
         self._set_timer()
 
     def tell_all(self, name: str = "") -> None:
-        """A member (without a name: every one) has to tell all of its state when it is offered to again."""
+        """Require a full state report in the next join of the named member, or of all members by default."""
         if name:
             self._known.pop(name, None)
         else:
             self._known.clear()
 
     def peer(self, name: str, state: PeerState, now: Milliseconds) -> None:
-        """A member's controller came, went away for a moment, or is gone for longer."""
+        """Update a member's join phase after its controller started, began restarting or was given up."""
         self.tell_all(name)
         self._appear(name, state, now)
 
@@ -147,7 +149,7 @@ class Join:
         self._set_timer()
 
     def offer(self, name: str, now: Milliseconds) -> None:
-        """Offer (again) to a member whose controller showed itself."""
+        """Send a join offer to a member and start its timeout."""
         entry = self._members.get(name)
         if entry is None or name == self._me:
             return
@@ -162,7 +164,7 @@ class Join:
         self._outbox.say(entry.member.name, Offer(self.term, self._incarnation, previous, tells_first=True))
 
     def requested(self, name: str, request: JoinRequest, now: Milliseconds) -> bool:
-        """A member told its state; False if it is not one that can join."""
+        """Store a member's join request. Return False if the member is unknown or the request is for another term."""
         entry = self._members.get(name)
         if entry is None or request.term != self.term:
             return False
@@ -175,7 +177,7 @@ class Join:
         return True
 
     def acked(self, now: Milliseconds) -> list[str]:
-        """The members that are acknowledged now: all that requested, this node included (which needs no message)."""
+        """Acknowledge all received join requests and return the members' names. The local node is confirmed at once."""
         names = []
         for name, entry in self._members.items():
             if entry.phase is JoinPhase.REQUESTED:
@@ -186,7 +188,7 @@ class Join:
         return names
 
     def confirmed(self, name: str, now: Milliseconds) -> bool:
-        """A member confirmed; False if that was not expected."""
+        """Complete a member's join. Return False if no confirmation was expected from it."""
         entry = self._members.get(name)
         if entry is None or entry.phase is not JoinPhase.ACKED:
             return False
@@ -194,10 +196,10 @@ class Join:
         return True
 
     def told_later(self, name: str, results: tuple[Finished, ...]) -> bool:
-        """A joined member's results came before the state that it told was written: they become a part of it.
+        """Add results to a member's join request if that request has not been recorded yet, and return whether they
+        were added.
 
-        Written at once they would be lost, because that state, which is older, is written over them. False if the
-        state is written already.
+        If they were written immediately, the older state in the join request would overwrite them.
         """
         entry = self._members.get(name)
         if entry is None or entry.request is None or entry.recorded or entry.phase is not JoinPhase.CONFIRMED:
@@ -208,20 +210,20 @@ class Join:
         return True
 
     def no_longer_in_flight(self, name: str, key: str) -> None:
-        """A member said how an order ended; where its state is not written yet, it is to be waited for no more."""
+        """Remove a finished operation from a member's join request, unless the request has already been recorded."""
         entry = self._members.get(name)
         if entry is not None and entry.request is not None and not entry.recorded:
             left = tuple(each for each in entry.request.in_flight if each.transition_key != key)
             entry.request = replace(entry.request, in_flight=left)
 
     def expired(self, now: Milliseconds) -> None:
-        """JOIN_TIMER fired: whoever did not come in time is gone, as far as that is safe."""
+        """Mark the members whose join has timed out as GONE, or extend their deadline if that would be unsafe."""
         accepted, quiet_at = self._accepted_by_most, Milliseconds(self._answered_at + self._join_bound_ms // 2)
         for name, entry in self._members.items():
             if entry.phase not in (JoinPhase.OFFERED, JoinPhase.ACKED, JoinPhase.ABSENT) or entry.deadline > now:
                 continue
             if entry.phase is not JoinPhase.ABSENT and now < quiet_at <= entry.since + UNFENCED_BOUND_MS:
-                entry.deadline = quiet_at  # answers still come: its own may be behind them
+                entry.deadline = quiet_at  # Replies are still arriving, and this member's may be queued.
                 continue
             if entry.phase is JoinPhase.OFFERED and not accepted:
                 entry.deadline = Milliseconds(now + self._join_bound_ms)
@@ -238,7 +240,7 @@ class Join:
 
     @property
     def _accepted_by_most(self) -> bool:
-        """Whether more than half of the controllers that are said to run have accepted this DC, itself included."""
+        """Whether a majority of the running controllers, including the local one, has accepted this DC."""
         running = [entry for entry in self._members.values() if entry.phase not in (JoinPhase.ABSENT, JoinPhase.GONE)]
         return 2 * sum(entry.phase is not JoinPhase.OFFERED for entry in running) > len(running)
 
@@ -253,7 +255,7 @@ class Join:
         self._outbox.note("error", "join.unheard", text, node=name)
 
     def exclude(self, name: str) -> None:
-        """Count a member as gone at once (it was fenced, or its CIB could not be fetched)."""
+        """Mark a fenced member as GONE immediately."""
         entry = self._members.get(name)
         if entry is not None and name != self._me:
             entry.phase = JoinPhase.GONE
@@ -264,30 +266,30 @@ class Join:
         return tuple(self._members.values())
 
     def all_know(self, ability: str) -> bool:
-        """Whether every member of the view has said that it can do this."""
+        """Return whether every member has reported that it supports a capability."""
         return all(entry.request is not None and ability in entry.request.knows for entry in self._members.values())
 
     def some_lack(self, ability: str) -> bool:
-        """Whether a member has said what it can do, and this is not among it."""
+        """Return whether any member is known to lack a capability."""
         return any(self.lacks(name, ability) for name in self._members)
 
     def lacks(self, name: str, ability: str) -> bool:
-        """Whether this one has."""
+        """Return whether the named member is known to lack a capability."""
         entry = self._members.get(name)
         return entry is not None and entry.request is not None and ability not in entry.request.knows
 
     def find(self, name: str) -> JoinMember | None:
-        """The entry of a member."""
+        """Return a member's join state, or None if the node is not in the view."""
         return self._members.get(name)
 
     def joined(self, name: str) -> bool:
-        """Whether the member takes orders."""
+        """Return whether the member has completed its join and accepts action requests."""
         entry = self._members.get(name)
         return entry is not None and entry.phase is JoinPhase.CONFIRMED
 
     @property
     def requests_in(self) -> bool:
-        """Whether nobody's state is waited for."""
+        """Whether all expected join requests have arrived."""
         return not any(entry.phase in _AWAITED_FIRST for entry in self._members.values())
 
     @property
@@ -296,7 +298,7 @@ class Join:
         return all(entry.phase in (JoinPhase.CONFIRMED, JoinPhase.GONE) for entry in self._members.values())
 
     def waiting(self) -> tuple[str, ...]:
-        """The members that are waited for."""
+        """Return the members that the join is waiting for."""
         return tuple(
             name
             for name, entry in self._members.items()

@@ -1,4 +1,4 @@
-"""What only the parts of the DC ask for, and why they write. `crmd.dc_term` performs it after each event."""
+"""The effects that only the DC's components produce. `crmd.dc_term` performs them after each event."""
 
 from __future__ import annotations
 
@@ -14,37 +14,37 @@ from lrmd.messages import Finished
 from pengine.graph import Busy
 from stonith.device import FenceAction
 
-# why something is written: comes back with the outcome of the write
+# Write purposes. A purpose is returned with the write's result, to route it to the right component.
 
 
 class JoinRecorded(msgspec.Struct, frozen=True, tag=True):
-    """The state of these members."""
+    """Identifies a CIB write that records the state of the named members."""
 
     names: tuple[str, ...]
 
 
 class ResultsRecorded(msgspec.Struct, frozen=True, tag=True):
-    """Results of a member's operations, each with what it means."""
+    """Identifies a CIB write that records a node's operation results, and carries their verdicts."""
 
     node: str
     judged: tuple[tuple[Finished, Judgement], ...]
 
 
 class ActionWritten(msgspec.Struct, frozen=True, tag=True):
-    """The CIB's part of an action of a transition."""
+    """Identifies a CIB write that completes an action of a transition."""
 
     transition: int
     action: int
 
 
 class FencedRecorded(msgspec.Struct, frozen=True, tag=True):
-    """A node's death."""
+    """Identifies a CIB write that records a node as fenced."""
 
     target: str
 
 
 class CleanedUp(msgspec.Struct, frozen=True, tag=True):
-    """A resource's failures or history on a node, for a tool's request."""
+    """Identifies a CIB write that cleans up one resource on one node for a client."""
 
     origin: str
     number: int
@@ -52,21 +52,23 @@ class CleanedUp(msgspec.Struct, frozen=True, tag=True):
 
 
 class PrivateWritten(msgspec.Struct, frozen=True, tag=True):
-    """Private attributes, into the CIB or out of it; with `origin` for a tool's request."""
+    """Identifies a CIB write that adds or removes private attributes. `origin` is set if a client requested it."""
 
     origin: str = ""
     number: int = 0
     counted_on: str = ""
-    """The node to whose value the request added."""
+    """The node whose attribute the request incremented, if any."""
 
 
 class NodesEntered(msgspec.Struct, frozen=True, tag=True):
-    """Nodes that have a vote, and the DC's version, into the configuration. Carried out before what is written after
-    it; that it is kept on disks is not waited for."""
+    """Identifies a CIB write that adds the voters and the DC's version to the configuration.
+
+    It is applied before later writes, but the DC does not wait for it to reach the disks.
+    """
 
 
 class Upkeep(msgspec.Struct, frozen=True, tag=True):
-    """Something that nobody waits for; `what` names it when it fails."""
+    """Identifies a housekeeping CIB write whose result no component needs. `what` is a label for debugging."""
 
     what: str
 
@@ -80,7 +82,7 @@ Purpose = (
 
 
 class Write(msgspec.Struct, frozen=True, tag=True):
-    """Write the CIB; answered with the purpose and the outcome."""
+    """Write to the CIB. The result is returned together with `purpose`."""
 
     purpose: Purpose
     requests: tuple[Request, ...]
@@ -88,14 +90,14 @@ class Write(msgspec.Struct, frozen=True, tag=True):
 
 
 class AskSchedule(msgspec.Struct, frozen=True, tag=True):
-    """Ask the policy engine, after all writes that were asked for, what may be done beside what is `busy`."""
+    """Run the scheduler after all earlier writes, excluding the `busy` resources."""
 
     request: int
     busy: tuple[Busy, ...]
 
 
 class FenceTarget(msgspec.Struct, frozen=True, tag=True):
-    """Ask the fencer."""
+    """Ask the fencer to fence or unfence a node for a transition."""
 
     id: int
     target: str
@@ -106,7 +108,7 @@ class FenceTarget(msgspec.Struct, frozen=True, tag=True):
 
 
 class FenceForTool(msgspec.Struct, frozen=True, tag=True):
-    """Ask the fencer on behalf of a tool at node `origin`; with `confirmed` a person says that it is down."""
+    """Fence a node for a client on node `origin` or, with `confirmed`, record a manual confirmation that it is down."""
 
     origin: str
     number: int
@@ -115,27 +117,27 @@ class FenceForTool(msgspec.Struct, frozen=True, tag=True):
     timeout_ms: int
     confirmed: bool
     asker: str = ""
-    """Who that is, as far as the node said it."""
+    """A description of the client, if its node supplied one."""
 
 
 class Happened(msgspec.Struct, frozen=True, tag=True):
-    """Put this into the state machine."""
+    """Feed an input to the controller's state machine."""
 
     input: FsaInput
 
 
 class AskOwnTable(msgspec.Struct, frozen=True, tag=True):
-    """Ask this node's executor for all it knows, for the DC's own join."""
+    """Request the local executor's full resource table, for the DC's own join."""
 
 
 class TakeRole(msgspec.Struct, frozen=True, tag=True):
-    """Tell the replica that this node is DC and who takes part."""
+    """Give the local replica the DC role, with `members` as its followers."""
 
     members: tuple[str, ...]
 
 
 class AdoptCib(msgspec.Struct, frozen=True, tag=True):
-    """Take this document, which was chosen, instead of one's own."""
+    """Replace the local CIB with the one that was chosen during the join."""
 
     document: bytes
     point: HistoryPoint
@@ -146,8 +148,8 @@ DcEffect = Write | AskSchedule | FenceTarget | FenceForTool | Happened | AskOwnT
 
 
 class DcOutbox(Outbox[DcEffect]):
-    """What the parts of one term ask for; what is still in it when the term ends is never done."""
+    """The pending effects of one DC term. They are discarded when the term ends."""
 
     def write(self, purpose: Purpose, requests: list[Request], *, force: bool = False) -> None:
-        """Add a write; nothing to write is written as nothing, so that the purpose is answered all the same."""
+        """Queue a CIB write. An empty write is queued too, so that its purpose still receives a result."""
         self.put(Write(purpose, tuple(requests), force))

@@ -1,7 +1,7 @@
-"""What takes longer than a moment stands in the history as under way (`record-pending`), in its result's later place.
+"""Records slow operations as pending in the CIB (`record-pending`), in the entry that their result will replace.
 
-It is looked for once a second, so that a quick operation costs no write. Whoever is DC sees from the orders what is
-under way, and from the CIB what stands there already: there is nothing to remember, and nothing to hand over.
+The check runs once a second, so quick operations cause no extra write. It only compares the operations in flight with
+the CIB, so no state has to be handed over to a new DC.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from lrmd.messages import Operation
 
 LONG_MS = 1000
 _RECORDED = ("start", "stop", "monitor", "promote", "demote", "migrate_to", "migrate_from")
-"""Not a reload: the start in whose place it would stand says that the resource is active."""
+"""The actions recorded as pending. A reload would overwrite the start entry that shows the resource as active."""
 
 
 class UnderWay(NamedTuple):
-    """An operation without a result."""
+    """An operation in flight, with its node and start time."""
 
     node: str
     operation: Operation
@@ -30,7 +30,7 @@ class UnderWay(NamedTuple):
 
 
 def entries(cib: CibView, under_way: Iterable[UnderWay], now: Milliseconds) -> list[Request]:
-    """What is to be written of operations that take long."""
+    """Return the CIB updates that record slow operations as pending."""
     requests: list[Request] = []
     for node, operation, since in under_way:
         by_dc = bool(operation.transition_key)
@@ -48,6 +48,6 @@ def entries(cib: CibView, under_way: Iterable[UnderWay], now: Milliseconds) -> l
 
 
 def under_way_since(cib: CibView, node: str, operation: Operation, now: Milliseconds) -> Milliseconds:
-    """When an operation began that an earlier DC ordered, as far as the CIB tells; else now."""
+    """Return an inherited operation's start time from its pending entry in the CIB, or `now` if it has none."""
     entry = cib.under_way(node, operation.resource, operation.transition_key)
     return now if entry is None else Milliseconds(now - max(0, cib.wall - entry.last_rc_change) * 1000)

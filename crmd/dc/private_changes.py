@@ -1,11 +1,12 @@
-"""The DC puts all changes of private attributes into one order, and tells each to every member before it answers.
+"""Serialises changes to private node attributes on the DC, and sends each to all members before replying.
 
-An agent's result follows the answer, and whatever waits for that result is ordered after it, over the same streams. So
-a member has the value before it begins such an operation, and nobody waits for a member that may be dead. Who joins
-gets all values with its acknowledgement, before any order.
+An agent finishes only after the reply, and dependent actions are requested later over the same ordered streams. A
+member therefore has the value before it runs such an action, although the DC never waits for a member that may be dead.
+A joining member receives all values with its join acknowledgement.
 
-While a member is there that can't keep them, they stand in the CIB, marked, where its tools find them. They are moved,
-either way, when the members are recorded: first put into the new place, then taken out of the old one.
+While any member lacks support for private attributes, they are stored in the CIB with a marker. They move in either
+direction when node states are recorded, and are always copied to the new location before being removed from the old
+one.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from ipc import exit_codes
 
 
 class PrivateChanges:
-    """Owns the changes that wait in one term. Invariant: none is made while a write of an earlier one is open."""
+    """Applies private attribute changes in order. No change is applied while an earlier CIB write is pending."""
 
     def __init__(self, outbox: DcOutbox, term: Term, cib: CibView, join: Join, kept: PrivateAttributes) -> None:
         self._outbox = outbox
@@ -37,24 +38,24 @@ class PrivateChanges:
         self._join = join
         self._kept = kept
         self._in_cib: bool | None = None
-        """Where they are; None before the members are recorded."""
+        """Whether private attributes are stored in the CIB, or None until the members have been recorded."""
         self._waiting: deque[tuple[str, int, UpdateAttribute]] = deque()
         self._writes = 0
         self._lives: dict[str, int] = {}
-        """Of remote nodes: that in which each got its attributes, as far as this term knows."""
+        """The generation to which each remote node's attributes belong, as far as is known in this term."""
 
     # members
 
     def gather(self) -> tuple[PrivateSet, ...]:
-        """Take the newest of what those who join have; returns all that they are to get."""
+        """Merge the newest attribute sets of the joining members, and return all sets for the join acknowledgement."""
         joining = (entry.request for entry in self._join.members if entry.phase is JoinPhase.REQUESTED)
         self._tell(self._kept.take(each for request in joining if request is not None for each in request.private))
         return self._kept.sets
 
     def recorded(self) -> None:
-        """The CIB has what the members told: let the attributes be where all of them can read them.
+        """Move private attributes into or out of the CIB after a join, so that every member can read them.
 
-        A member whose controller has not answered is no reason for the CIB: its tools read nothing.
+        A member without a responding controller is ignored, because its tools cannot read attributes anyway.
         """
         requests = [entry.request for entry in self._join.members if entry.request is not None]
         self._in_cib = any(PRIVATE_ATTRIBUTES not in request.knows for request in requests)
@@ -65,7 +66,7 @@ class PrivateChanges:
         self._go_on()
 
     def end_with_machines(self) -> None:
-        """No view tells when a remote node has gone or begun anew: the CIB does."""
+        """Clear the private attributes of remote nodes that the CIB shows as down or restarted."""
         for node in (node for node in self._kept.nodes if self._cib.is_remote(node)):
             state = state_of(self._cib, node)
             is_over = not state.in_ccm or self._lives.get(node, state.life) != state.life
@@ -105,7 +106,7 @@ class PrivateChanges:
     # changes
 
     def asked(self, origin: str, number: int, request: UpdateAttribute) -> None:
-        """A member passes a change on. It does not wait for members that join later in the term."""
+        """Queue an attribute change that a member forwarded. Only the first join of the term delays it."""
         self._waiting.append((origin, number, request))
         self._go_on()
 
@@ -116,7 +117,7 @@ class PrivateChanges:
                 self._outbox.say(origin, ForwardAnswer(number, reply))
 
     def _change(self, origin: str, number: int, request: UpdateAttribute) -> Done | Failed | None:
-        """None: it is answered when it is written."""
+        """Apply an attribute change and return the reply, or None if the reply must wait for a CIB write."""
         node, name, value = request.node, request.name, request.value
         if self._cib.is_remote(node):
             self.end_with_machines()
@@ -147,7 +148,7 @@ class PrivateChanges:
         self._outbox.write(purpose, requests)
 
     def written(self, purpose: PrivateWritten, reason: str) -> None:
-        """A write ended; `reason`: why it was refused."""
+        """Finish a CIB write of private attributes and continue with the queue. `reason` is the error, if any."""
         self._writes -= 1
         if not reason and self._in_cib:
             moved = [self._kept.put(node, {}, self._term) for node in self._kept.nodes]
@@ -160,14 +161,14 @@ class PrivateChanges:
         self._go_on()
 
     def others_changed(self, changes: list[Change]) -> list[Change]:
-        """Somebody else changed the CIB; returns what of it is not private.
+        """Return the external CIB changes that do not concern private attributes.
 
-        A member that can't keep private attributes does not say which of its own are. But what no decision depends on
-        need not end a transition, whatever it is.
+        Older members do not mark their private attributes. While one is present, any attribute that cannot affect
+        scheduling is treated as private, so that it does not abort the transition.
         """
         public = [change for change in changes if not self._is_private(change)]
         if self._in_cib is False and len(public) < len(changes):
-            # It was on its way to an earlier DC.
+            # The write was originally sent to an earlier DC.
             self._move_out_of_cib()
         return public
 

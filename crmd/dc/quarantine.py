@@ -1,4 +1,4 @@
-"""Which members are given nothing to run for a while, and what that means when they fall silent (pure)."""
+"""Decides which members must not run resources yet, and when losing such a member requires no fencing."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from crmd.recorded.cib_view import NodeRow
 
 
 def waits_for_quorum(request: JoinRequest, row: NodeRow | None, options: ClusterOptions) -> bool:
-    """Say whether a member of a view without quorum waits; `row` is what the CIB says of it.
+    """Return whether a member of an inquorate partition must stay idle. `row` is its state in the CIB.
 
-    Under `freeze` a part of the cluster without quorum goes on with what it has, moves included. A node that came up
-    in it may be one that the others have fenced or seen leave: they hold it for down, and would start what was moved
-    to it without fencing it again. A node on which something is active is none of these.
+    With no-quorum-policy=freeze, the partition keeps its resources and may move them. A node that started in it may
+    already be recorded as down by the majority, which would start a resource that moved there without fencing the node
+    again. A node with active resources cannot be in that situation.
     """
     if request.met_quorum or options.no_quorum_policy != "freeze" or not options.stonith_enabled:
         return False
@@ -23,9 +23,9 @@ def waits_for_quorum(request: JoinRequest, row: NodeRow | None, options: Cluster
 
 
 def runs_nothing(request: JoinRequest, row: NodeRow | None) -> bool:
-    """Say whether a member's executor has nothing active, nothing under way, and nothing that it is unsure of.
+    """Return whether a member has no active resources, operations in flight or resources in an unknown state.
 
-    A request in short form tells of no change: then it is as the CIB says.
+    A short join request reports no changes, so the member's state in the CIB is used instead.
     """
     if request.in_flight:
         return False
@@ -37,13 +37,15 @@ def runs_nothing(request: JoinRequest, row: NodeRow | None) -> bool:
 def spared(
     members: Collection[JoinMember], rows: Mapping[str, NodeRow], nodes: Collection[str], left: Collection[str]
 ) -> tuple[str, ...]:
-    """Return the nodes that fell silent and run nothing, for certain, so that they need no fencing.
+    """Return the lost nodes that certainly run no resources and therefore need no fencing.
 
-    A node that is recorded as held back had nothing when it joined, and was given nothing in that term: the mark goes
-    from every member's CIB before the first order (`crmd.dc.admission`). Could a later DC have given it something,
-    unseen by us? Not one that is here: all members say that the last orders they took were of that very term. Nor one
-    that is silent, where all who are silent are such nodes, and the DC of that term is here: among them nothing runs
-    that could be moved, and whatever they start waits until we, who are members by their CIB, are confirmed as fenced.
+    A node that is recorded as held back was idle when it joined, and received no action in that term, because the
+    record is removed from every member's CIB before its first action (`crmd.dc.admission`). Two checks rule out a later
+    DC:
+
+    - All current members last served that same term, and its DC is among them. So none of them was a later DC.
+    - All lost nodes are held back. A DC among them has no running resource to move, and cannot start one until it has
+      fenced this partition's nodes, which its CIB shows as members.
     """
     silent = [
         name

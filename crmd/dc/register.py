@@ -1,8 +1,8 @@
-"""The DC's register of nodes: what the CIB says of each, and who is given nothing for now.
+"""Maintains the node states in the CIB, including which members are held back from running resources.
 
-It is written when all members have told their state, and again when a reset of a member begins or ends. Who may be
-spared, and why, is in `crmd.dc.quarantine`; that every member knows of it before anything is ordered, in
-`crmd.dc.admission`.
+The states are written when all members have joined, and when the fencing of a member begins or ends.
+`crmd.dc.quarantine` decides which lost nodes need no fencing. `crmd.dc.admission` ensures that all members have the
+states before any action is requested.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from pengine.graph import Busy
 
 
 class NodeRegister:
-    """Owns the node states of one term."""
+    """Writes the node states to the CIB during one DC term."""
 
     def __init__(
         self,
@@ -54,24 +54,24 @@ class NodeRegister:
         self._gate = Admission(outbox, term, resets, answer_bound_ms)
         self._first_record = True
         self._unprobed: dict[str, frozenset[tuple[str, int]]] = {}
-        """Members that are held back until a reset succeeds, with the resets that had before."""
+        """Held members that have not been probed, each with the fencings that had succeeded before it was held."""
         self._silent: set[str] = set()
-        """Those of them that have fallen silent meanwhile, and whose reset is not over."""
+        """The unprobed members that were lost while their fencing is still in progress."""
 
-    # what members know
+    # Confirmation by the members
 
     @property
     def all_know(self) -> bool:
-        """Whether every member has in its CIB what was written last, so that orders may go out."""
+        """Whether all members have confirmed the latest node states, so that actions may be requested."""
         return self._gate.open
 
     def written(self, members: dict[str, Member], now: Milliseconds) -> None:
-        """The CIB says something new of the nodes."""
+        """Ask the members, except those that are leaving, to confirm the newly written node states."""
         rows = self._cib.node_rows()
         self._gate.recorded((name for name in members if not self._leaves(rows.get(name))), now)
 
     def unheard(self) -> tuple[str, ...]:
-        """The members that did not say in time that they know. One that leaves by order may be past answering."""
+        """Return the members that have not confirmed the node states, ignoring those that were allowed to shut down."""
         rows = self._cib.node_rows()
         for name in [name for name in self._gate.unheard if self._leaves(rows.get(name))]:
             self._gate.away(name)
@@ -82,13 +82,13 @@ class NodeRegister:
         return row is not None and not row.expected_member and not row.pending
 
     def heard(self, sender: str, number: int, now: Milliseconds) -> None:
-        """A member answered the gate's question."""
+        """Handle a member's confirmation, and admit the member if it was held back and is no longer being fenced."""
         if name := self._gate.heard(sender, number):
             self._outbox.write(JoinRecorded((name,)), self._cib.member_joined(name))
             self._execution.abort(f"the reset of {name} is over and it answers", now)
 
     def away(self, name: str, now: Milliseconds) -> None:
-        """A member's controller does not take part: it will join again, or is lost with what its fencer was at."""
+        """Drop the actions and fencing operations of a member whose controller has become unavailable."""
         self._gate.away(name)
         self._resets.forget(name)
         self._release_silent(now)
@@ -99,18 +99,18 @@ class NodeRegister:
     # resets
 
     def told(self, request: JoinRequest, sender: str) -> None:
-        """A member that joins said what its fencer is at."""
+        """Store the fencer status from a member's join request."""
         self._resets.told(sender, request.fencing)
         self._gate.away(sender)
 
     def fencing_told(self, sender: str, fencing: FencingHere, now: Milliseconds, *, recorded: bool) -> None:
-        """A member's fencer began or ended something; `recorded`: the members' state is written in this term."""
+        """Store a member's new fencer status, and act on it if node states have been `recorded` in this term."""
         over = self._resets.told(sender, fencing)
         if recorded:
             self._resets_changed(over, now)
 
     def _resets_changed(self, over: Iterable[str], now: Milliseconds) -> None:
-        """Act on what the fencers told; `over`: the nodes whose last life was ended."""
+        """Act on a change in the fencers' status. `over` lists the nodes whose latest incarnation was fenced."""
         for name in over:
             if self._may_run_something(name):
                 self._learn_down(name, now)
@@ -122,15 +122,15 @@ class NodeRegister:
         self._execution.fencings.resets_changed(now)
 
     def _release_silent(self, now: Milliseconds) -> None:
-        """Starts wait for a spared node only while a device may still answer."""
+        """Unblock resource starts for each lost idle node that a fence device is no longer acting on."""
         for name in sorted(name for name in self._silent if not self._resets.under_way(name)):
             self._silent.remove(name)
             self._execution.abort(f"the reset of {name} is over", now)
 
     def _may_run_something(self, name: str) -> bool:
-        """Whether the CIB does not say that the node is down, or that it left something running before.
+        """Return whether the CIB shows a node as up, with an operation history, or with resources left running.
 
-        The history of one that said goodbye lacks the stops that it made without its controller.
+        Even after a clean leave, the history can lack stops that the node performed without its controller.
         """
         row = self._cib.node_row(name)
         is_up = row is None or row.in_ccm or row.online or row.expected_member
@@ -142,13 +142,13 @@ class NodeRegister:
             self._execution.fencings.known_down(name, "off", life, now)
 
     def reset_by_tool(self, name: str, now: Milliseconds) -> None:
-        """Somebody has a node reset that the policy engine takes for well."""
+        """Hold back a healthy member because an administrator has requested its fencing."""
         if self._join.joined(name) and not self._gate.holds(name):
             self._outbox.write(JoinRecorded((name,)), self._hold_back(name, idle=False, is_known=True))
             self._execution.abort(f"{name} is to be reset", now)
 
     def _hold_back(self, name: str, *, idle: bool, is_known: bool = False) -> list[CibRequest]:
-        """`is_known`: it is on record what runs there."""
+        """Hold a member back and return the CIB updates. `is_known` means that its resources are already recorded."""
         text = f"{name} is given nothing to run until its reset is over"
         self._outbox.note("notice", "join.held", text, node=name)
         self._gate.hold(name)
@@ -158,8 +158,11 @@ class NodeRegister:
 
     @property
     def unprobed(self) -> list[str]:
-        """The members that nobody has reset or looked at. The policy engine takes an idle one for down, and beside
-        another one it restarts what runs elsewhere: between that stop and its start, it may be on this one alone."""
+        """The held members that have been neither probed nor fenced. No resource may start while there are any.
+
+        The scheduler treats such a member as down if it is idle. Otherwise it restarts resources that run elsewhere,
+        and between the stop and the start a resource could be active on the unprobed member alone.
+        """
         return [name for name in self._unprobed if self._gate.holds(name) or name in self._silent]
 
     def held_resources(self) -> set[Busy]:
@@ -179,14 +182,13 @@ class NodeRegister:
 
     @property
     def advice(self) -> Notices:
-        """What people should know of nodes that are up and run nothing."""
+        """Status notices for the members that are held back by a pending fencing."""
         return {
             f"{name} is given nothing to run until its reset is over.": state_topic(name) for name in self._gate.held
         }
 
     def probed(self) -> tuple[str, ...]:
-        """The members on which every resource is looked for: not those that are given nothing, nor one that is about to
-        leave, or was told that it may, and is still in the view."""
+        """Return the members on which all resources are probed, which excludes held members and those shutting down."""
         rows = self._cib.node_rows().items()
         staying = [name for name, row in rows if self._join.joined(name) and row.expected_member and not row.pending]
         return tuple(name for name in staying if SHUTDOWN not in self._cib.transient(name))
@@ -194,12 +196,12 @@ class NodeRegister:
     # writing
 
     def keep_numbers(self) -> None:
-        """The configuration is another one, which may not have the highest id that was given."""
+        """Restore the record of the highest assigned node ID if a configuration change removed or lowered it."""
         if requests := self._cib.numbers.to_keep(self._cib.document):
             self._outbox.write(Upkeep("the highest id of a node"), requests)
 
     def quorum(self, quorum: Quorum) -> None:
-        """Quorum changed within the view: who waited for it is let in."""
+        """Record a change of quorum, and admit the members that were waiting for quorum."""
         requests = self._cib.dc(self._me, quorum.quorate)
         for name, row in self._cib.node_rows().items():
             if quorum.quorate and row.pending and self._join.joined(name) and not self._gate.holds(name):
@@ -207,7 +209,7 @@ class NodeRegister:
         self._outbox.write(JoinRecorded(()), requests)
 
     def record(self, quorum: Quorum, left: dict[str, int], now: Milliseconds) -> None:
-        """Write what the members told, and what became of those that are not here; `left` said goodbye."""
+        """Write the state of the joined members and of all absent nodes. `left` holds the nodes that left cleanly."""
         if self._join.all_know(NODE_NUMBERS):
             self._cib.give_numbers(entry.member.name for entry in self._join.members)
         entered = [*self._cib.missing_nodes(), *self._cib.numbers.to_keep(self._cib.document)]
@@ -238,7 +240,7 @@ class NodeRegister:
                 requests += self._absent_requests(name, row, clean=name in left or name in idle)
         for node in self._cib.node_names():
             if node in left and node not in present and node not in rows:
-                # Of this one the CIB says nothing, as after a restart of the view's only controller.
+                # The CIB has no state for this node, for example after the view's only controller restarted.
                 requests += self._cib.member_gone(node, clean=True)
         self._outbox.write(JoinRecorded(tuple(names)), requests)
         for name in names:
@@ -247,12 +249,13 @@ class NodeRegister:
             assert member.request is not None
             member.recorded = True
             self._execution.take_over(told[name], member.request.table, now)
-        self._resets_changed(over, now)  # also by what was told while members joined
+        self._resets_changed(over, now)  # Includes fencer reports that arrived during the join.
 
     def _without_controller(self, member: Member, row: NodeRow | None) -> list[CibRequest]:
         name = member.name
         if self._is_new_life(member, row):
-            # From now on it is recorded as a member, and nothing would tell that its attributes are of another life.
+            # Clear the old incarnation's attributes now. Once the node is recorded as a member, they would look
+            # current.
             return [*self._cib.controller_gone(name, let_go=False), *self._begin_life(name, None)]
         return self._cib.controller_gone(name, let_go=self._leaves(row) and SHUTDOWN in self._cib.transient(name))
 
@@ -260,8 +263,7 @@ class NodeRegister:
         return self._execution.fencings.fenced.get(member.name) == member.generation
 
     def _idle_and_gone(self, rows: dict[str, NodeRow], left: dict[str, int]) -> tuple[str, ...]:
-        """The nodes that fell silent and need no fencing, because they were given nothing (see
-        `crmd.dc.quarantine`)."""
+        """Return and log the lost nodes that need no fencing because they never ran a resource."""
         names = spared(self._join.members, rows, self._cib.node_names(), left)
         for name in names:
             text = f"{name} fell silent before it was given anything to run: it needs no fencing"
@@ -295,15 +297,15 @@ class NodeRegister:
         return requests
 
     def _begin_life(self, name: str, table: ResourceTable | None) -> list[CibRequest]:
-        # Another cluster manager may have known it until now.
+        # Keep the attributes that were taken over from another cluster manager.
         kept = noted(self._cib.under_other_manager().get(name, {})) or self._scores_kept(name, table)
         return self._cib.replace_transient(name, kept)
 
     def _scores_kept(self, name: str, table: ResourceTable | None) -> dict[str, str]:
-        """The promotion scores of what the node left running, unless its executor has told that it knows it no more.
+        """Return the promotion scores of the resources that a node left running and that its executor still tracks.
 
-        Other attributes end with a node's membership. Without these a promoted instance that went on would be demoted
-        before its next monitor could say how good it is.
+        Other transient attributes end with the node's membership. Without its score, a promoted instance would be
+        demoted before its next monitor could set the score again.
         """
         known = None if table is None else {state.resource for state in table.resources}
         return {
@@ -314,9 +316,9 @@ class NodeRegister:
         }
 
     def _is_new_life(self, member: Member, row: NodeRow | None) -> bool:
-        """Whether the node's attributes are of an earlier life: they end with it.
+        """Return whether the node has restarted since its transient attributes were written, which makes them obsolete.
 
-        One that is back before it was recorded as gone is told by its generation.
+        A node that returned before it was recorded as gone is recognised by its generation.
         """
         if row is None or not row.in_ccm:
             return True
@@ -331,9 +333,9 @@ class NodeRegister:
 
 
 def _of_this_life(attributes: tuple[tuple[str, str], ...]) -> dict[str, str]:
-    """A member's attributes without the wish to leave, which it tells apart from them.
+    """Return a member's attributes without `shutdown`, which the join request reports separately.
 
-    A member that joins and loses its view before that was recorded tells the attributes that the others had of its last
-    life. By that wish it would be sent away as soon as it is there.
+    A member whose previous join was interrupted reports the attributes of its last incarnation. A stale `shutdown`
+    attribute would shut it down again as soon as it joined.
     """
     return {name: value for name, value in attributes if name != SHUTDOWN}

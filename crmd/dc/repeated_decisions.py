@@ -1,12 +1,11 @@
-"""Notices that the same is decided again and again although nothing happened, and slows it down (pure).
+"""Detects a transition that repeats without any external event, and applies a backoff.
 
-Some actions bring nothing: one that always fails in the same way, one that is refused, one that changes nothing that
-the policy engine reads. It wants the same at once then, some ten times a second: the log and the kept inputs fill up,
-and nobody sees why. Much that is repeated gets somewhere, though: a resource that fails a few times reaches its
-migration-threshold, and one that is restarted at each failure shall be restarted at once. So the first repetitions are
-free, and pauses count from the begin of a transition. They grow; where something was done, they stay short.
+An action may always fail, be rejected, or change nothing that the scheduler reads. The same transition would then run
+about ten times a second, flooding the log and the saved inputs.
 
-Whatever happens in the cluster by itself, or by somebody's will, ends the pause at once, and the count with it.
+Some repetition is useful, for example until a resource reaches its migration-threshold. The first repetitions are
+therefore not delayed, delays count from the start of a transition, and they stay short if any action succeeded. An
+external event resets the backoff immediately.
 """
 
 from __future__ import annotations
@@ -17,40 +16,40 @@ from ipc.units import Milliseconds
 from pengine.graph import PSEUDO_EVENT, Action
 
 FREE = 10
-"""Repetitions without a pause."""
+"""The number of repetitions before the backoff begins."""
 FREE_IN_VAIN = 3
-"""The same where nothing of it was done."""
+"""The number of repetitions before the backoff begins if no action succeeded."""
 FIRST_PAUSE_MS = 1000
 LONGEST_PAUSE_MS = 5000
 LONGEST_IN_VAIN_MS = 60_000
 TOLD_ACTIONS = 3
-"""So many actions are named to people."""
+"""The maximum number of actions named in the notice."""
 
 
 class Repetition:
-    """Compares each graph with the one before."""
+    """Compares each transition with the previous one and computes the backoff for repetitions."""
 
     def __init__(self) -> None:
         self._last: frozenset[str] = frozenset()
         self._quiet = False
-        """Whether nothing happened since the last graph but what it brought about."""
+        """Whether no external event has occurred since the last transition was computed."""
         self._times = 0
-        """How often the last graph was decided again."""
+        """The number of consecutive repetitions."""
         self._began = Milliseconds(0)
         self.resources: tuple[str, ...] = ()
         """The resources of the actions that repeat."""
         self._why: dict[str, str] = {}
-        """By action of the last graph: how it failed."""
+        """The failure reason of each failed action in the last transition."""
         self.until = Milliseconds(0)
-        """Nothing is to be computed before; 0: nothing repeats."""
+        """The end of the backoff, or 0 if there is none."""
 
     def happened(self) -> None:
-        """Something happened that the last graph did not bring about."""
+        """Reset the backoff after an event that the last transition did not cause."""
         self._quiet = False
         self.until = Milliseconds(0)
 
     def decided(self, actions: Iterable[Action]) -> None:
-        """This is to be carried out."""
+        """Compare a new transition's actions with those of the previous transition."""
         real = [action for action in actions if action.kind != PSEUDO_EVENT]
         wanted = frozenset(map(_name, real))
         if wanted and self._quiet and wanted == self._last:
@@ -62,15 +61,15 @@ class Repetition:
         self._why.clear()
 
     def begins(self, now: Milliseconds) -> None:
-        """Its first action is about to be done."""
+        """Record the transition's start time, from which the backoff counts."""
         self._began = now
 
     def failed(self, action: Action, why: str) -> None:
-        """An action of it failed."""
+        """Record why an action failed, for the status notice."""
         self._why[_name(action)] = why
 
     def over(self, *, in_vain: bool) -> None:
-        """It is over; `in_vain`: something failed, and nothing was done."""
+        """Set the backoff when a transition ends. `in_vain` means that an action failed and none succeeded."""
         beyond = self._times - (FREE_IN_VAIN if in_vain else FREE)
         longest = LONGEST_IN_VAIN_MS if in_vain else LONGEST_PAUSE_MS
         if self._quiet and beyond >= 0:
@@ -78,7 +77,7 @@ class Repetition:
 
     @property
     def reason(self) -> str:
-        """What repeats and why, for people; empty while nothing does."""
+        """A description of the repeating actions, or an empty string. Released tools match its opening words."""
         if not self.until:
             return ""
         named = sorted(self._last, key=lambda name: (name not in self._why, name))

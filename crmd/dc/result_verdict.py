@@ -1,4 +1,4 @@
-"""What a result means for the running transition, and whether it counts as a failure (pure functions)."""
+"""Classifies an operation result for the running transition, and decides how it changes the fail count."""
 
 from __future__ import annotations
 
@@ -17,23 +17,24 @@ from lrmd.messages import Finished, OcfExit, OperationStatus
 DONE = OperationStatus.DONE
 _MEANINGS = {int(code): code.name.lower().replace("_", " ") for code in OcfExit} | {int(OcfExit.GENERIC): "error"}
 _ANSWERS = (0, 2, 5, 7, 8, 190, 191)
-"""Exit codes of a probe that say whether it runs; where parameters are invalid or software is missing, it does not."""
+"""The exit codes of a conclusive probe. Invalid parameters or missing software mean that the resource is stopped."""
 
 
 class Judgement(msgspec.Struct, frozen=True):
-    """What to do about a result once it is in the CIB."""
+    """The effect of an operation result on the transition and the fail count."""
 
     action: int | None
-    """The action of the running transition whose result this is; None: of none."""
+    """The ID of the action in flight that the result belongs to, or None."""
     verdict: Literal["expected", "failed", "unexpected", "known"]
-    """expected: confirm the action. failed: it failed. unexpected: something else happened, compute again.
-    known: it changes nothing."""
+    """"expected" confirms the action, "failed" fails it, "unexpected" aborts the transition, and "known" does
+    nothing.
+    """
     count: str
     """How the fail count changes: `value++`, `INFINITY`, or empty for not at all."""
 
 
 class FailureOffsets(msgspec.Struct, frozen=True):
-    """How much a failed start or stop counts, as the last graph said: `1` or INFINITY."""
+    """The fail count increments for a failed start and a failed stop, each `1` or `INFINITY`."""
 
     start: str = "INFINITY"
     stop: str = "INFINITY"
@@ -57,7 +58,7 @@ def judge(result: Finished, transition: Transition | None, uuid: str, offsets: F
     if not ours or transition is None or action is None:
         return Judgement(None, "unexpected", "" if good else failure_value(result, offsets))
     if transition.progress(action.id) is not Progress.IN_FLIGHT:
-        # A recurring operation tells again: that it is as it should be changes nothing.
+        # This is a later result of a recurring operation, which matters only if it is a failure.
         return Judgement(None, "known" if good else "unexpected", "" if good else failure_value(result, offsets))
     if good:
         return Judgement(action.id, "expected", "")
@@ -68,7 +69,7 @@ def judge(result: Finished, transition: Transition | None, uuid: str, offsets: F
 
 
 def in_words(result: Finished) -> str:
-    """How an operation ended, for the log: `returned 6 (not configured): the reason`."""
+    """Describe an operation result for the log, such as `returned 6 (not configured): the reason`."""
     if result.status is not DONE:
         ended = f"ended as {result.status.name.lower().replace('_', ' ')}"
     else:
@@ -77,7 +78,7 @@ def in_words(result: Finished) -> str:
 
 
 def is_unanswered_probe(result: Finished) -> bool:
-    """Whether a probe has left open if the resource runs: the policy engine takes it for active there, and failed."""
+    """Return whether a probe was inconclusive. The scheduler then treats the resource as active and failed."""
     return (
         is_probe(result.operation)
         and result.exit_code != OcfExit.UNKNOWN
@@ -87,11 +88,10 @@ def is_unanswered_probe(result: Finished) -> bool:
 
 
 def failure_value(result: Finished, offsets: FailureOffsets) -> str:
-    """How a failed operation changes its fail count.
+    """Return the fail count update for a failed operation, or an empty string if the failure is not counted.
 
-    Probes do not count: they find out, and the policy engine acts on what they found. Nor does what was lost with its
-    executor: the probe that follows finds out. A failed start or stop counts for ever unless the configuration says
-    otherwise (start-failure-is-fatal).
+    Probes only discover state and are not counted. Neither are operations lost with their executor, which are followed
+    by a probe. A failed start or stop sets INFINITY unless `offsets` says otherwise (start-failure-is-fatal).
     """
     operation = result.operation
     if result.exit_code == OcfExit.UNKNOWN:

@@ -1,7 +1,6 @@
-"""The way of the members' results into the CIB: judged once, written together, and only then heeded.
+"""Classifies operation results, writes them to the CIB in batches, and only then applies them to the transition.
 
-A result stays the executor's own value all the way (`lrmd.messages.Finished`). `crmd.recorded.cib_view` makes the
-history's entry of it.
+A result remains an `lrmd.messages.Finished` value until `crmd.recorded.cib_view` converts it to a history entry.
 """
 
 from __future__ import annotations
@@ -33,27 +32,27 @@ from lrmd.messages import Finished, ResourceTable
 ARRIVED_TIMER = Timer(Whose.DC, "arrived")
 
 RESULTS_PER_TURN = 24
-"""Messages with results that are taken in at once; the rest waits for the shell's next turn."""
+"""The maximum number of result messages processed per event loop iteration."""
 
 
 class Judges(Protocol):
-    """Whoever ordered the operations."""
+    """The part of `Execution` that classifies operation results and acts on them."""
 
     def judge(self, node: str, result: Finished) -> Judgement:
-        """What a result means."""
+        """Classify a result against the transition that requested it."""
 
     def landed(self, node: str, result: Finished) -> None:
-        """The CIB has a result: its operation is waited for no more."""
+        """Stop waiting for an operation whose result is now in the CIB."""
 
     def heed(self, node: str, result: Finished, judgement: Judgement, now: Milliseconds) -> None:
-        """Go on by a result that is in the CIB."""
+        """Apply a recorded result to its transition."""
 
     def remote_lost(self, node: str, now: Milliseconds) -> None:
         """Handle the loss of a joined remote node's link."""
 
 
 class ResultIntake:
-    """Owns the results that have come and are not yet taken in."""
+    """Queues the operation results from all nodes and writes them to the CIB."""
 
     def __init__(self, outbox: DcOutbox, cib: CibView, routes: Routes, judges: Judges) -> None:
         self._routes = routes
@@ -62,26 +61,25 @@ class ResultIntake:
         self._judges = judges
         self._arrived: list[tuple[str, tuple[Finished, ...]]] = []
         self._past: set[tuple[str, ResultKey]] = set()
-        """What was only counted: the CIB does not show it, and a copy may still be on its way."""
+        """Outdated results that only changed a fail count. The CIB cannot be used to recognise their duplicates."""
 
     @property
     def waiting(self) -> bool:
-        """Whether any are."""
+        """Whether any received results are waiting to be processed."""
         return bool(self._arrived)
 
     def came(self, node: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
-        """A member's results came. They are taken in at the end of the shell's turn, so that what comes together
-        becomes one change."""
+        """Queue a node's results. Results that arrive in the same event loop iteration become one CIB change."""
         if not self._arrived:
             self._outbox.timer(ARRIVED_TIMER, now)
         self._arrived.append((node, results))
 
     def drop(self, node: str) -> None:
-        """A node that is no member will tell again what has come from it, or is down."""
+        """Discard a remote or bundle node's queued results. The node either reports them again or is down."""
         self._arrived = [each for each in self._arrived if each[0] != node]
 
     def turn_over(self, now: Milliseconds) -> None:
-        """ARRIVED_TIMER fired."""
+        """Process the next batch of queued results."""
         arrived, self._arrived = self._arrived[:RESULTS_PER_TURN], self._arrived[RESULTS_PER_TURN:]
         for node, results in arrived:
             self._take_in(node, results, now)
@@ -89,7 +87,7 @@ class ResultIntake:
             self._outbox.timer(ARRIVED_TIMER, now)
 
     def _take_in(self, node: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
-        """Write the results that are new, with what they do to fail counts."""
+        """Write a node's new results and fail counts, and acknowledge duplicates."""
         fresh = self._fresh(node, results)
         if old := tuple(result for result in results if result not in fresh):
             self._say_recorded(node, old)
@@ -110,10 +108,10 @@ class ResultIntake:
         )
 
     def missed(self, node: str, results: tuple[Finished, ...], table: ResourceTable | None) -> None:
-        """A joining member's results that nobody said are in the CIB: written, and counted where they are failures.
+        """Write the unacknowledged results of a joining member, and count their failures.
 
-        One that the member's own table is past is only counted: it would take the place of the later one. So is one of
-        a resource whose state the member does not know: its history was left out so that it is probed.
+        Two kinds of results only change the fail count. A result older than the member's resource table would overwrite
+        a newer one. A resource in an unknown state must have no history, so that it is probed.
         """
         newest, unknown = newest_calls(table), unknown_resources(table)
         fresh = self._fresh(node, results)
@@ -123,7 +121,7 @@ class ResultIntake:
             if result.call_id < newest.get(call_place(result), 0) or result.operation.resource in unknown
         )
         if fresh:
-            # The table is about to take the place of the history that is recorded now.
+            # The table is about to replace the recorded history.
             known_by = (
                 partial(self._cib.has_single_result, node) if table is None else single_results(table).__contains__
             )
@@ -135,13 +133,16 @@ class ResultIntake:
         self._routes.say(node, Recorded(tuple(result_key(result) for result in results)))
 
     def write(self, node: str, results: tuple[Finished, ...]) -> None:
-        """Write results and what they do to fail counts."""
+        """Write operation results and their fail count updates to the CIB."""
         self._write(node, results, (), partial(self._cib.has_single_result, node))
 
     def _write(
         self, node: str, results: tuple[Finished, ...], past: tuple[Finished, ...], has_single: Callable[[str], bool]
     ) -> None:
-        """Those in `past` have no place in the history any more; `has_single`: see `with_a_place`."""
+        """Write results to the CIB, without history entries for those in `past`.
+
+        See `with_a_place` for `has_single`.
+        """
         requests = []
         past += tuple(result for result in results if result.outdated)
         self._past.update((node, result_key(result)) for result in past)
@@ -164,7 +165,7 @@ class ResultIntake:
         self._outbox.write(ResultsRecorded(node, judged), requests)
 
     def written(self, purpose: ResultsRecorded, ok: bool, now: Milliseconds) -> None:
-        """Results are in the CIB: say so, and go on by them."""
+        """Acknowledge results that have been written to the CIB, and apply them to their transitions."""
         if not ok:
             return
         self._say_recorded(purpose.node, tuple(result for result, _ in purpose.judged))

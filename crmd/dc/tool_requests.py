@@ -1,4 +1,4 @@
-"""What only the DC can do for tools: wait until the cluster is idle, clean up, fence."""
+"""Handles the client requests that need the DC, such as waiting for idle, resource cleanup and fencing."""
 
 from __future__ import annotations
 
@@ -38,12 +38,12 @@ from stonith.device import FenceAction
 from stonith.events import FencingDone
 
 CLEANUP = "cleanup."
-"""Prefix of the keys of orders that are part of no transition."""
+"""The key prefix of cleanup requests to executors, which belong to no transition."""
 
 
 @dataclass(slots=True)
 class _Cleanup:
-    """One resource on one node that is being forgotten."""
+    """A pending cleanup of one resource on one node."""
 
     origin: str
     number: int
@@ -51,24 +51,24 @@ class _Cleanup:
     resource: str
     request: CleanupResource
     for_good: bool
-    """The resource was not configured when the request was served, so it is given up even if it is active."""
+    """Whether the resource is no longer configured, so that the cluster stops tracking it even if it is active."""
 
 
 @dataclass(slots=True)
 class _Gone:
-    """What a request made the cluster forget although the configuration has it no more."""
+    """The resources that a cleanup's reply mentions separately, because they are deleted or were skipped."""
 
     names: dict[str, None] = field(default_factory=dict)
     may_run: list[str] = field(default_factory=list)
-    """`RESOURCE on NODE`, where the last thing that is known is not that it is stopped."""
+    """Deleted resources that were cleaned up but may still be running, as `RESOURCE on NODE`."""
     kept: list[str] = field(default_factory=list)
-    """The same, where it runs as it should: it is to be stopped, not to be lost sight of."""
+    """Deleted resources that were skipped because they are active and the cluster still has to stop them."""
     awaited: list[str] = field(default_factory=list)
-    """The same of one that is configured, and may be on its way there: a probe would come too early."""
+    """Resources that were skipped because they may be migrating to the node, where a probe would be premature."""
 
 
 class DcClients:
-    """Requests that the members' tools have given to this DC."""
+    """Serves the client requests that members forward to the DC."""
 
     def __init__(self, outbox: DcOutbox, term: Term, cib: CibView, join: Join, execution: Execution) -> None:
         self._outbox = outbox
@@ -85,15 +85,15 @@ class DcClients:
         self._last = 0
 
     def asked(self, origin: str, message: Forward) -> None:
-        """A tool at `origin` asks; answered by ForwardAnswer, once the members have joined."""
+        """Queue a request from a client on node `origin`. It is served once all members have joined."""
         self._queue.append((origin, message))
 
     def unserved_fencings(self) -> list[tuple[str, int]]:
-        """Who asked to have a node fenced, before the members had joined."""
+        """Return the origin and number of each fencing request that is still queued."""
         return [(origin, message.number) for origin, message in self._queue if isinstance(message.request, Fence)]
 
     def serve(self, now: Milliseconds) -> None:
-        """The members have joined: do what was asked."""
+        """Process the queued requests. Call this only after all members have joined."""
         queue, self._queue = self._queue, []
         for origin, message in queue:
             self._serve(origin, message, now)
@@ -133,11 +133,11 @@ class DcClients:
 
     @property
     def waiting(self) -> bool:
-        """Whether anybody waits for the cluster to be idle."""
+        """Whether any client is waiting for the cluster to become idle."""
         return bool(self._waiting)
 
     def idle(self, state: ClusterState) -> None:
-        """There is nothing left to do."""
+        """Reply to the clients that are waiting for the cluster to become idle."""
         for origin, number in self._waiting:
             self._answer(origin, number, state)
         self._waiting.clear()
@@ -145,7 +145,7 @@ class DcClients:
     # fencing
 
     def fenced(self, origin: str, number: int, done: FencingDone, now: Milliseconds) -> None:
-        """The fencer answered a tool's request."""
+        """Record the result of a fencing that a client requested, and reply to the client."""
         if done.ok:
             self._execution.fencings.known_down(done.target, done.action, done.life, now)
         self._answer(origin, number, told_of_fencing(done))
@@ -189,13 +189,21 @@ class DcClients:
         return erased_resources(self._cib.document, self._cib.id_of(node))
 
     def _stops_removed(self, node: str) -> bool:
-        """Then not even its name gives one up: the request may be older than the deletion."""
+        """Return whether the cluster will stop deleted resources on this node.
+
+        If so, even a cleanup that names such a resource keeps its history, because the request may predate the
+        deletion.
+        """
         options = self._cib.options()
         is_here = self._join.find(node) is not None or self._execution.routes.takes_orders(node)
         return options.stop_removed_resources and not options.maintenance_mode and is_here
 
     def _is_awaited(self, node: str, resource: str) -> bool:
-        """Only this history says that a guest may come, whatever becomes of its source. It is looked for anyway."""
+        """Return whether a resource may be live-migrating to the node.
+
+        Its history there must be kept, because it is the only record of the migration if the source fails. The resource
+        is probed afterwards in any case.
+        """
         return may_arrive(self._cib.history(node, resource)) or any(
             (each.node, each.operation.resource) == (node, resource)
             and (announces_migration(each.operation) or MAY_ARRIVE_FROM in each.operation.meta)
@@ -214,7 +222,7 @@ class DcClients:
         counted = failures_of(attributes, "", request.operation, request.interval_ms)
         failed = {parsed.resource for parsed in map(FailureName.parse, counted) if parsed is not None}
         if wanted is not None and not wanted & configured:
-            # Of what is gone all goes that is kept under its name: nothing will ever take its place.
+            # Remove all state of a deleted resource, because no later result will replace it.
             failed |= {name for name in wanted if scores_of(attributes, name)} | self._erased(node)
         elif not request.refresh:
             failed |= {base_name(entry.resource) for entry in entries if _is_selected_failure(entry, request)}
@@ -223,7 +231,7 @@ class DcClients:
         return [name for name in names if wanted is None or base_name(name) in wanted]
 
     def _names(self, resource: str) -> set[str] | None:
-        """The primitives that a name stands for (a group's or clone's are its members); None: all."""
+        """Return the name and those of all resources inside it, or None if an empty name selects all resources."""
         return {base_name(resource), *names_within(self._cib, base_name(resource))} if resource else None
 
     def _forget(self, cleanup: _Cleanup) -> None:
@@ -239,7 +247,10 @@ class DcClients:
             self._write(key, cleanup)
 
     def order_done(self, done: OrderDone) -> bool:
-        """A member forgot a resource; False if the order was not of this module."""
+        """Update the CIB after an executor has cleaned up a resource.
+
+        Return False if the reply is not for a cleanup.
+        """
         cleanup = self._cleanups.get(done.key)
         if cleanup is None:
             return False
@@ -258,7 +269,7 @@ class DcClients:
         self._outbox.write(CleanedUp(cleanup.origin, cleanup.number, key), requests)
 
     def cleaned_up(self, purpose: CleanedUp, ok: bool, now: Milliseconds) -> None:
-        """One resource on one node is forgotten; the answer goes out with the last one of its request."""
+        """Finish the cleanup of one resource on one node, and reply to the client if it was the request's last one."""
         cleanup = self._cleanups.pop(purpose.key, None)
         if cleanup is None:
             return
@@ -270,7 +281,7 @@ class DcClients:
 
 
 def told_of_fencing(done: FencingDone) -> Done | Failed:
-    """What a tool that had a node fenced hears."""
+    """Return the reply to a client's fencing request."""
     if done.ok:
         return Done(0, f"{done.target} was fenced ({done.action}) by {done.device}")
     return Failed(0, 1, f"{done.target} could not be fenced: {done.reason}")
@@ -294,7 +305,7 @@ def _told_of_kept(gone: _Gone) -> str:
 
 
 def _outcome(resource: str, gone: _Gone | None) -> str:
-    """Say what a cleanup has done."""
+    """Return the message that reports a finished cleanup."""
     if gone is None or not gone.names:
         text = f"{resource or 'everything'} was cleaned up; it will be probed again"
         return text if gone is None else text + _told_of_kept(gone)

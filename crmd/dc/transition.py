@@ -1,9 +1,8 @@
-"""The transition engine: carries out a graph, every action once, inputs before what needs them.
+"""The transition engine, which starts each action of a graph once, after its inputs are confirmed.
 
-It decides only when an action may start and when the whole is over; how an action is done and how its result is found
-is the controller's matter (`crmd.recorded.orders`, `crmd.dc.result_verdict`). An action that failed keeps what depends
-on it from starting. After an abort nothing below the abort's priority starts any more, and what is in flight has its
-result here, also when a newer transition is carried out beside it.
+It only decides when actions start and when the transition ends. `crmd.recorded.orders` builds the operations, and
+`crmd.dc.result_verdict` classifies their results. A failed action blocks its dependents. After an abort, actions below
+the abort's priority no longer start, but actions in flight still complete here, even while a newer transition runs.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from ipc.units import Milliseconds
 from pengine.graph import PSEUDO_EVENT, Action, Busy, Graph, Synapse
 
 ACTION_TIMER = Timer(Whose.DC, "action")
-"""For an action that may be lost: about the number of the transition and the action's id."""
+"""The timeout for an action's result, keyed by transition number and action ID."""
 
 
 class Fire(msgspec.Struct, frozen=True, tag=True):
@@ -34,20 +33,20 @@ class Fire(msgspec.Struct, frozen=True, tag=True):
 
 
 class Completed(msgspec.Struct, frozen=True, tag=True):
-    """Effect: nothing is in flight and nothing more will start."""
+    """Effect: the transition has ended, with no action in flight or able to start."""
 
     transition: int
     aborted: str
-    """Why it was aborted; empty if it was not."""
+    """The reason for the abort, or empty if the transition was not aborted."""
     unfinished: int
-    """Actions that were not started, or failed."""
+    """The number of actions that failed or never started."""
 
 
 TransitionEffect = Fire | Completed
 
 
 class Progress(Enum):
-    """Where an action is."""
+    """The execution state of an action."""
 
     WAITING = "waiting"
     IN_FLIGHT = "in flight"
@@ -56,7 +55,7 @@ class Progress(Enum):
 
 
 class Transition:
-    """One graph on its way. Invariant: an action leaves WAITING once, and only when all its inputs are confirmed."""
+    """The execution of one transition graph. An action leaves WAITING once, after all its inputs are confirmed."""
 
     def __init__(
         self,
@@ -67,7 +66,7 @@ class Transition:
         load: Load | None = None,
         node_action_limit: int = 0,
     ) -> None:
-        """`load` is that of all transitions of the cluster."""
+        """Prepare the graph for execution. `load` is shared by all transitions, so that limits apply to their total."""
         self._jobs_max = jobs_max(node_action_limit)
         self._outbox = outbox
         self._load = load if load is not None else Load()
@@ -76,9 +75,9 @@ class Transition:
         self.aborted = ""
         self.over = False
         self.parted: frozenset[Busy] | None = None
-        """What was still to do for resources when others began to be decided about beside it."""
+        """The resources with unfinished actions when the transition was detached by `part`, or None."""
         self.newest = Milliseconds(0)
-        """When the last action was fired that has to have a result."""
+        """The start time of the most recent action that requires a result."""
         self._uuid = uuid
         self._begun = False
         self._abort_priority = 0
@@ -86,15 +85,15 @@ class Transition:
         self._synapse_of: dict[int, Synapse] = {}
         self._progress: dict[int, Progress] = {}
         self._missing: dict[int, int] = {}
-        """For each action that waits: how many of its inputs are not confirmed."""
+        """The number of unconfirmed inputs of each waiting action."""
         self._needed_by: dict[int, list[int]] = {}
         self._position: dict[int, int] = {}
         self._ready: list[tuple[int, int]] = []
         """Heap of (position in the graph, action id)."""
         self._in_flight: dict[int, Milliseconds] = {}
-        """Since when, in the order of firing."""
+        """The start time of each action in flight, in start order."""
         self._blocked: dict[str, list[tuple[int, int]]] = {}
-        """Heaps of ready actions by a node that has as many operations in flight as it may."""
+        """For each node at its action limit, a heap of the actions that are ready to start there."""
         for position, synapse in enumerate(graph.synapses):
             self._read(position, synapse)
 
@@ -105,7 +104,7 @@ class Transition:
             self._synapse_of[action.id] = synapse
             self._progress[action.id] = Progress.WAITING
             self._position[action.id] = position
-            # An input that is not in the graph is never confirmed: what needs it does not start.
+            # An input that is missing from the graph is never confirmed, so its dependents never start.
             self._missing[action.id] = len(inputs)
             for needed in inputs:
                 self._needed_by.setdefault(needed, []).append(action.id)
@@ -118,12 +117,12 @@ class Transition:
         return tuple(self._actions[identity] for identity in self._in_flight)
 
     def in_flight_since(self, action: Action) -> Milliseconds:
-        """When an action was fired that has no result."""
+        """Return the start time of an action in flight."""
         return self._in_flight[action.id]
 
     @property
     def unfinished(self) -> tuple[Action, ...]:
-        """What is in flight, and what may still start after it although the transition was aborted."""
+        """The actions in flight and those that may still start, excluding pseudo-actions."""
         waiting = [*self._in_flight, *(identity for _, identity in self._ready)]
         waiting += [identity for blocked in self._blocked.values() for _, identity in blocked]
         found = dict.fromkeys(waiting)
@@ -136,7 +135,7 @@ class Transition:
 
     @property
     def busy(self) -> frozenset[Busy] | None:
-        """The resources for which that is; None where it concerns more than resources."""
+        """The resources with unfinished actions, or None if an unfinished action is not a resource operation."""
         found: set[Busy] = set()
         for action in self.unfinished:
             if action.kind != RSC_OP or action.resource is None:
@@ -146,24 +145,24 @@ class Transition:
 
     @property
     def withheld(self) -> frozenset[Busy]:
-        """What no other decision may touch: all that it had when it was parted, or else what is left after an abort."""
+        """The resources that other transitions must not touch while this one is aborted or detached."""
         if self.aborted:
             return self.busy or frozenset()
         return self.parted or frozenset()
 
     @property
     def in_vain(self) -> bool:
-        """Whether something failed and nothing was done, pseudo-actions apart."""
+        """Whether an action failed and none succeeded, ignoring pseudo-actions."""
         real = (identity for identity, action in self._actions.items() if action.kind != PSEUDO_EVENT)
         reached = {self._progress[identity] for identity in real}
         return Progress.FAILED in reached and Progress.CONFIRMED not in reached
 
     def action(self, identity: int) -> Action | None:
-        """The action of this id."""
+        """Return the action with this ID, or None."""
         return self._actions.get(identity)
 
     def progress(self, identity: int) -> Progress | None:
-        """Where an action is; None if the graph has none of this id."""
+        """Return an action's execution state, or None if the graph has no such action."""
         return self._progress.get(identity)
 
     def key(self, action: Action) -> str:
@@ -171,31 +170,31 @@ class Transition:
         return f"{action.id}:{self.number}:{expected_rc(action)}:{self._uuid}"
 
     def start(self, now: Milliseconds) -> None:
-        """Fire what can start. To be called once; results keep it going."""
+        """Start the actions that have no inputs. Call this once. Results then drive the transition."""
         self._begun = True
         self._advance(now)
 
     def go_on(self, now: Milliseconds) -> None:
-        """Something of another transition has ended: a limit may leave more room."""
+        """Start actions that a concurrency limit held back, after another transition has freed capacity."""
         if self._begun:
             self._advance(now)
 
     def confirm(self, identity: int, now: Milliseconds) -> None:
-        """An action is done as expected. One that is not in flight is left as it is."""
+        """Mark an action in flight as successful and start its dependents. Other actions are ignored."""
         if self._progress.get(identity) is Progress.IN_FLIGHT:
             self._land(identity)
             self._settle(identity)
             self._advance(now)
 
     def fail(self, identity: int, now: Milliseconds) -> None:
-        """An action failed; what needs it will not start."""
+        """Mark an action in flight as failed, which blocks its dependents."""
         if self._progress.get(identity) is Progress.IN_FLIGHT:
             self._land(identity)
             self._progress[identity] = Progress.FAILED
             self._advance(now)
 
     def abort(self, reason: str, now: Milliseconds, priority: int = INFINITY) -> None:
-        """Start nothing of a priority below `priority` any more."""
+        """Prevent all actions with a priority below `priority` from starting."""
         if priority > self._abort_priority and not self.over:
             self._abort_priority = priority
             self.aborted = self.aborted or reason
@@ -208,7 +207,11 @@ class Transition:
         self._advance(now)
 
     def part(self) -> bool:
-        """Go on, while others are decided about. Not possible where it concerns more than resources."""
+        """Detach the transition, so that it continues while other resources are scheduled, and return whether that
+        worked.
+
+        It must be running, and all its unfinished actions must be resource operations.
+        """
         if self._begun and not self.aborted:
             self.parted = self.busy
         return self.parted is not None and not self.aborted
@@ -267,7 +270,7 @@ class Transition:
         assert self._progress[action.id] is Progress.WAITING
         if action.kind == PSEUDO_EVENT:
             if action.task == "stonith":
-                self._outbox.put(Fire(action, self.key(action)))  # a guest is down, which has to be recorded
+                self._outbox.put(Fire(action, self.key(action)))  # The DC must record the guest node as down.
             self._settle(action.id)
             return
         if not waits_for_result(action):
@@ -288,6 +291,6 @@ def _executor(action: Action) -> str | None:
 
 
 def expected_rc(action: Action) -> int:
-    """What the agent is expected to answer: op_target_rc, 0 where it is not said."""
+    """Return the exit code expected from an action's agent, which is op_target_rc or 0."""
     text = (action.attributes or {}).get("CRM_meta_op_target_rc", "0")
     return int(text) if is_signed_number(text) else 0

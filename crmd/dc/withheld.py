@@ -1,7 +1,7 @@
-"""Guarantees another decision whenever the DC withholds part of the scheduler's plan.
+"""Guarantees another scheduler run whenever the DC withholds part of the scheduler's plan.
 
-Each filter requests a decision when the event that it waits for occurs. This module does not rely on that. It compares
-the planned graph with the executed one, so it covers every filter, and a missed event causes only a delay.
+Each filter requests a run when the event that it waits for occurs. This module does not rely on that. It compares the
+planned graph with the executed one, so it covers every filter, and a missed event causes only a delay.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ MAX_DELAY_MS = 60_000
 
 
 class WithheldActions:
-    """The actions missing from the last decision. Invariant: while any are, a timer or a decision is pending."""
+    """The actions withheld from the last transition. While there are any, a timer or a scheduler run is pending."""
 
     def __init__(self, outbox: DcOutbox) -> None:
         self._outbox = outbox
@@ -27,7 +27,7 @@ class WithheldActions:
         self._is_partial = False
 
     def decided(self, planned: Graph, allowed: Graph, now: Milliseconds, *, partial: bool) -> None:
-        """Set or cancel the timer after a decision. `partial` means that the scheduler had to omit some resources."""
+        """Set or cancel the retry timer after a scheduler run. `partial` means that the run excluded some resources."""
         was_withholding = self._actions or self._is_partial
         self._actions, self._is_partial = [], partial
         if allowed is not planned:

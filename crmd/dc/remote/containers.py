@@ -1,7 +1,7 @@
-"""What runs in a bundle's container is a node of its own in the CIB, and a resource of the host for the executor.
+"""Translates between bundle nodes in the CIB and resources in the executor of the container's host.
 
-There it is called `RESOURCE@NODE`, which no id of a configuration can be. So it joins, is recorded and is stopped with
-all else that the host has. These functions translate; they are pure.
+The executor knows a resource inside a container as `RESOURCE@NODE`, which is never a valid configuration ID. The
+resource is therefore reported, recorded and stopped together with the host's other resources.
 """
 
 from __future__ import annotations
@@ -17,21 +17,21 @@ from lrmd.messages import Finished, Operation, ResourceState, ResourceTable, inn
 
 @dataclass(slots=True)
 class NodesPart:
-    """What an executor has told of one node."""
+    """The part of an executor's report that concerns one node: the host itself or one of its bundle nodes."""
 
     container: str = ""
-    """The resource in which that is; empty for the executor's own node."""
+    """The container resource of a bundle node, or empty for the host."""
     states: list[ResourceState] = field(default_factory=list)
     results: list[Finished] = field(default_factory=list)
     in_flight: list[Operation] = field(default_factory=list)
 
     def table(self, whole: ResourceTable | None) -> ResourceTable | None:
-        """Its part of the table that was told, if any was."""
+        """Return this node's part of the resource table, or None if no table was reported."""
         return None if whole is None else replace(whole, resources=tuple(self.states))
 
 
 def for_host(message: ToMachine, node: str, container: str) -> ToMachine:
-    """What is said to a bundle's node, as its host's executor has to hear it."""
+    """Translate a message for a bundle node into the message for its host's executor."""
     match message:
         case Order(stamp, operation):
             name, secrets_of = outer_name(operation.resource, node), operation.secrets_of or operation.resource
@@ -45,7 +45,7 @@ def for_host(message: ToMachine, node: str, container: str) -> ToMachine:
 def by_node(
     host: str, table: ResourceTable | None, results: Iterable[Finished], in_flight: Iterable[Operation] = ()
 ) -> dict[str, NodesPart]:
-    """What an executor has told, for its own node first, then for each in a container."""
+    """Split an executor's report by node, with the host first and then its bundle nodes."""
     parts = {host: NodesPart()}
 
     def part_of(resource: str, container: str) -> NodesPart:

@@ -1,8 +1,10 @@
-"""When remote nodes, guests and bundles begin to be used: once no released member can decide without knowing of them.
+"""Delays the first use of remote nodes, guests and bundles until no older member could become DC unaware of them.
 
-That is so when all members know how, and the configuration says that they are in use (`crmd.recorded.remote_use`).
-One of two nodes may go on alone with what its disk has. So for a remote machine, which outlives the fencing of the
-other one, both have to have it.
+All members must support them, and the configuration must declare their use (`crmd.recorded.remote_use`). In a two-node
+cluster, either node may continue alone with the CIB on its disk. A remote node survives the fencing of the other
+member, so both members must have stored the declaration.
+
+The reasons in `NOT_YET_USED` are stored in the CIB and compared, so their text must not change.
 """
 
 from __future__ import annotations
@@ -22,16 +24,16 @@ NOT_YET_USED = (NOT_ALL, TOO_FEW)
 
 
 class FirstUse:
-    """Keeps the document's word true in one term."""
+    """Keeps the CIB's declaration that remote nodes are in use up to date during one DC term."""
 
     def __init__(self, cib: CibView, join: Join) -> None:
         self._cib = cib
         self._join = join
         self._asked_at: object = None
-        """The configuration that was to be changed last: a write that is refused is not repeated."""
+        """The configuration version of the last attempted write, so that a rejected write is not repeated."""
 
     def upkeep(self, quorum: Quorum) -> list[Request]:
-        """What has to be on the disks before a decision."""
+        """Return the updates to the declaration that must be stored before the next scheduler run."""
         cib = self._cib
         is_declared, version = remote_use.is_declared(cib), cib.document.version.configuration
         if not quorum.config_writes or version == self._asked_at or is_declared == self._is_configured():
@@ -44,14 +46,14 @@ class FirstUse:
 
     @property
     def why_not(self) -> str:
-        """Why none may be started; empty: they may."""
+        """The reason why remote nodes and bundles cannot be started yet, or an empty string."""
         if remote_use.is_declared(self._cib) or not self._is_configured():
             return ""
         return self._obstacle() or TOO_FEW
 
     @property
     def advice(self) -> tuple[str, ...]:
-        """What people should know."""
+        """Status notices about blocked bundles and about members that do not support remote nodes."""
         if not remote_use.is_declared(self._cib):
             return (f"No bundle is started: {self.why_not}.",) if has_bundles(self._cib.document) else ()
         names = (each.member.name for each in self._join.members)

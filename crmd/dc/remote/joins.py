@@ -30,7 +30,7 @@ from crmd.recorded.cib_view import CibView
 from ipc.units import Milliseconds
 
 JOINS_MS = 500
-"""How long a decision waits for the remote nodes of members that have just joined."""
+"""How long scheduling waits for the remote nodes of members that have just joined."""
 
 
 class RemoteJoins:
@@ -47,7 +47,7 @@ class RemoteJoins:
         self._rivals: dict[str, str] = {}
         """By node, a member of another partition that tried to claim it."""
         self.wait_until = Milliseconds(0)
-        """Until when a decision waits for pending joins."""
+        """The time until which scheduling waits for pending joins."""
 
     @property
     def pending(self) -> bool:
@@ -77,7 +77,10 @@ class RemoteJoins:
         self.wait_until = Milliseconds(now + JOINS_MS)
 
     def receive(self, member: str, relayed: OfRemote, now: Milliseconds) -> OrderDone | None:
-        """Handle a member's message about a node. Return the answer to an order, which the caller delivers."""
+        """Handle a relayed message from a remote node.
+
+        A reply to an action request is returned for the caller to deliver.
+        """
         entry = self._join.find(member)
         if entry is None or not self._join.joined(member):
             return None

@@ -1,4 +1,6 @@
-"""Applies the states of remote nodes to each decision, and runs the writes and deadlines that end those states."""
+"""Filters each transition by the states of the remote nodes, and runs the writes and deadlines that end those
+states.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +49,7 @@ REMOTE_TIMER = Timer(Whose.DC, "remote")
 
 
 class _Observation(NamedTuple):
-    """The facts about a node that can change without causing a new decision by themselves."""
+    """The facts about a remote node that can change without triggering a scheduler run by themselves."""
 
     link: Link
     joining_through: frozenset[str]
@@ -80,21 +82,21 @@ class RemoteNodes:
         self._first_use = FirstUse(cib, join)
         self._reachability = Reachability(outbox, me, cib, join, execution)
         self._watched: dict[str, _Observation] = {}
-        """The nodes that restricted the last graph, as they were at that decision."""
+        """The nodes that restricted the last graph, as they were at that time."""
         self._must_stop = False
         """Whether the loss of quorum requires this partition to stop its resources."""
         self._takeover_deadline: int | None = None
-        """Until when those stops wait for a quorate partition to take the remote nodes over."""
+        """The time until which stops on remote nodes wait for a quorate partition to take the nodes over."""
         self._timer_at: int | None = None
         self.joins = RemoteJoins(outbox, cib, join, execution)
         self.states: dict[str, State] = {}
-        """The state of each node at the last decision."""
+        """The state of each node at the last scheduler run."""
         self.advice: Notices = {}
 
     # decisions
 
     def upkeep(self, quorum: Quorum) -> list[Request]:
-        """Return the writes that must precede a decision: they record whether remote nodes may be used yet."""
+        """Return the writes that record whether remote nodes may be used yet. They must precede the scheduler run."""
         if requests := self._first_use.upkeep(quorum):
             return requests
         if why := self._first_use.why_not:
@@ -166,7 +168,7 @@ class RemoteNodes:
         return graph_filter.without_stops(graph, remotes | bundles)
 
     def check_watched(self, now: Milliseconds) -> None:
-        """Request a new decision if a node that restricted the last graph has changed. Called after every event."""
+        """Request a scheduler run if a node that restricted the last graph has changed. Called after every event."""
         if not self._watched:
             return
         changed = [node for node, current in self._observe(self._watched).items() if current != self._watched[node]]
@@ -279,7 +281,7 @@ class RemoteNodes:
             self._set_timer(now)
 
     def expired(self, now: Milliseconds) -> None:
-        """Handle REMOTE_TIMER."""
+        """Process the expired retry, lease and takeover deadlines, and send the pings that are due."""
         self._timer_at = None
         for node, session in list(self._routes.sessions.items()):
             if _is_due(session.retry_deadline, now):

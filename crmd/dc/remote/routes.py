@@ -1,4 +1,4 @@
-"""Routes orders to each node's executor, and updates the routes from the results of connection resources.
+"""Routes action requests to each node's executor, and updates the routes from the results of connection resources.
 
 The DC reaches a member directly, a remote or guest node through its owner, and a bundle node through its host.
 """
@@ -57,7 +57,7 @@ class Routes:
         self.sessions[node] = self.session(node).not_expecting(member)
 
     def set_lease_deadline(self, node: str, deadline: int | None) -> None:
-        """Set or clear the time at which a node without an owner counts as empty."""
+        """Set or clear the time by which a node without an owner is assumed to have stopped its resources."""
         self.sessions[node] = replace(self.session(node), lease_deadline=deadline)
 
     # bundle nodes
@@ -96,7 +96,7 @@ class Routes:
                 requests += self.found_in(state.resource, _container_of(last.operation))
         return requests
 
-    # orders
+    # action requests
 
     def takes_orders(self, node: str) -> bool:
         """Return whether the node's executor has reported its state and is reachable."""
@@ -122,7 +122,10 @@ class Routes:
     # results
 
     def mark_down(self, node: str, *, fenced: bool) -> list[Request]:
-        """Mark a node as empty and return the writes. A node that is still connected is ordered to stop everything."""
+        """Mark a node as down and return the CIB updates.
+
+        A node that is still connected must stop all its resources.
+        """
         if self.container(node) is not None:
             self._containers[node] = None
         elif node in self.sessions:

@@ -15,7 +15,7 @@ class Link(Enum):
     UNCONNECTED = auto()
     """The node has not joined in this term, or its session was closed."""
     JOINED = auto()
-    """The node has reported its state through its owner, and accepts orders."""
+    """The node has reported its state through its owner, and accepts action requests."""
     LOST = auto()
     """The node had joined, and then its link or its owner was lost."""
     RETRYING = auto()
@@ -88,7 +88,7 @@ class Session:
 
     link: Link = Link.UNCONNECTED
     owner: str | None = None
-    """In JOINED, the member that relays orders."""
+    """In JOINED, the member that relays action requests."""
     refusal: str | None = None
     """In REFUSED, the reason that the node gave."""
     retry_deadline: int | None = None
@@ -100,7 +100,7 @@ class Session:
     joining_through: frozenset[str] = frozenset()
     """The members that hold the connection but have not relayed a state report yet."""
     orders_known: bool = False
-    """Whether this DC knows every order that the node has received."""
+    """Whether this DC knows every action request that the node has received."""
     in_flight: frozenset[str] = frozenset()
     """The resources that had an operation in flight when the link was lost."""
     unprobed: frozenset[str] = frozenset()
@@ -125,7 +125,7 @@ class Session:
             case NoAnswer():
                 return kept
             case Refused(reason):
-                # The other owner may give orders and renew the lease.
+                # The other owner may request actions and renew the lease.
                 return replace(kept, refusal=reason, orders_known=False, lease_deadline=None)
             case Closed():
                 return fresh

@@ -1,8 +1,8 @@
-"""The state of a remote, guest or bundle node at a decision, and the actions that each state blocks (pure).
+"""The states of remote, guest and bundle nodes, and the actions that each state blocks (pure).
 
-The scheduler plans from the recorded history. The history of a node that has not joined may lack the latest orders, so
-the DC withholds the actions that would be unsafe if it does. `classify` names the state, and `restriction` returns what
-the state blocks. docs/design/remote-nodes.md explains each row.
+The scheduler plans from the recorded history. The history of a node that has not joined may lack the latest operations,
+so the DC withholds the actions that would then be unsafe. `classify` returns the state, and `restriction` returns the
+blocked actions. docs/design/remote-nodes.md explains each row.
 """
 
 from __future__ import annotations
@@ -35,12 +35,12 @@ class Presence(Enum):
 
 
 class State(Enum):
-    """The state of a node at a decision."""
+    """The state of a remote, guest or bundle node at a scheduler run."""
 
     ONLINE = auto()
-    """The node accepts orders."""
+    """The node accepts action requests."""
     MOVING = auto()
-    """The node accepts orders, and its connection is being moved or restarted."""
+    """The node accepts action requests, and its connection is being moved or restarted."""
     OFFLINE = auto()
     """The node runs nothing, or the cluster does not use it."""
     FIRST_CONTACT = auto()
@@ -72,7 +72,7 @@ class State(Enum):
     NO_LEASE = auto()
     """Fencing is disabled, and the node was lost in maintenance. It never stops its resources by itself."""
     HOST_UNAVAILABLE = auto()
-    """The host of a bundle node accepts no orders."""
+    """The host of a bundle node accepts no action requests."""
 
 
 class Block(Flag):
@@ -232,7 +232,7 @@ def restriction(state: State, facts: Facts, history: History) -> Restriction:
 
 
 def waits_for_lease(state: State, facts: Facts) -> bool:
-    """Return whether the node counts as empty once it has been without an owner for a whole lease."""
+    """Return whether the node's resources are assumed stopped once it has had no owner for a whole lease."""
     return state in (State.LEASE_EXPIRING, State.FIRST_CONTACT) and facts.has_lease and not facts.fencing_enabled
 
 
