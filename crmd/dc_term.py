@@ -157,7 +157,7 @@ class DcTerm:
         """
         members, follower, term = self._membership, self._member.follower, self.term
         assert members.view is not None
-        text = f"{self._me} is DC of view {term.view}, round {term.round}"
+        text = f"{self._me} is DC (membership {term.view}, election round {term.round})"
         self._outbox.note("notice", "dc.elected", text, dc=self._me)
         known = self._before.known if continuing else {}
         own = follower.request(term, None, self._member.is_leaving) if known.get(self._me) == self._life else None
@@ -177,7 +177,7 @@ class DcTerm:
 
     def _stop_grace(self) -> Hold:
         """Return the scheduling delay that gives lost nodes time to stop their resources."""
-        return Hold(self._membership.hold_until, "of stop-grace")
+        return Hold(self._membership.hold_until, "for stop-grace to expire")
 
     def _start_of_others(self) -> Hold:
         """Return the dc-deadtime delay, which lets unseen nodes finish booting instead of being fenced.
@@ -204,7 +204,7 @@ class DcTerm:
         open_effects = [*self._open, *take(self._asked)]
         begun_never = [(each.origin, each.number) for each in open_effects if isinstance(each, FenceForTool)]
         for origin, number in (*begun_never, *dc.clients.unserved_fencings()):
-            text = "the DC changed before it had begun; try again"
+            text = "the DC changed before fencing had started; try again"
             self._outbox.say(origin, ForwardAnswer(number, Failed(0, exit_codes.TRY_AGAIN, text)))
 
     # Effects
@@ -261,7 +261,7 @@ class DcTerm:
     def _fence_for_tool(self, dc: Coordinator, effect: FenceForTool, now: Milliseconds) -> None:
         asked = Asked(dc.term, effect.number, effect.origin, effect.asker)
         if effect.confirmed and self._cib.is_remote(effect.target) and dc.execution.routes.takes_orders(effect.target):
-            text = f"{effect.target} is connected, so it is not down"
+            text = f"cannot confirm {effect.target} as down: it is still connected to the cluster"
             self._outbox.say(effect.origin, ForwardAnswer(effect.number, Failed(0, 1, text)))
             return
         if effect.confirmed:
@@ -272,7 +272,7 @@ class DcTerm:
             if name.lower() == effect.target.lower():
                 dc.register.reset_by_tool(name, now)
                 if self._cib.is_remote(name):
-                    dc.execution.abort(f"{name} is to be reset", now)
+                    dc.execution.abort(f"fencing of {name} was requested", now)
 
     def _take_role(self, dc: Coordinator, members: tuple[str, ...], now: Milliseconds) -> None:
         votes = self._cib.voters
@@ -315,10 +315,10 @@ class DcTerm:
 
     def _requested(self, dc: Coordinator, sender: str, request: JoinRequest, state: State, now: Milliseconds) -> None:
         if dc.is_outranked_by(request):
-            reason = f"{sender} has a newer configuration than the one that was agreed on"
+            reason = f"{sender} has a newer configuration than the one that the DC chose"
             self._member.election.next_round(reason, now)
         elif (beyond := dc.outranking_round(request)) is not None:
-            reason = f"{sender} has taken orders of a DC of round {beyond}"
+            reason = f"{sender} has already run actions for the DC of election round {beyond}"
             self._member.election.next_round(reason, now, beyond)
         else:
             dc.requested(sender, request, state, now)
@@ -346,7 +346,7 @@ class DcTerm:
         if ok:
             self.coordinator.adopted(now)
         else:
-            self.coordinator.fetch_failed("it cannot be read")
+            self.coordinator.fetch_failed("the document cannot be parsed")
 
     def tell_voters(self, nodes: tuple[str, ...]) -> None:
         """Broadcast the voter list, unless the same members have already received it."""
@@ -363,7 +363,7 @@ class DcTerm:
     def emptying(self, nodes: tuple[str, ...], now: Milliseconds) -> None:
         """Abort the transition if lost nodes are draining and fencing is disabled. See `crmd.dc.emptying`."""
         if nodes and not self._cib.options().stonith_enabled:
-            self.coordinator.execution.abort(f"{', '.join(nodes)} must become empty first", now)
+            self.coordinator.execution.abort(f"waiting for the resources on {', '.join(nodes)} to stop", now)
 
     def advance(self, state: State, cluster_state: Callable[[], ClusterState], now: Milliseconds) -> None:
         """Advance the coordinator and serve the queued client requests, as far as the state allows."""
@@ -382,7 +382,7 @@ class DcTerm:
         if kind == BEAT_TIMER:
             dc.beat(state, advice(), now)
         elif kind == RECHECK_TIMER:
-            dc.execution.abort("it is time to look again", now)
+            dc.execution.abort("the cluster recheck timer expired", now)
         elif kind == JOIN_TIMER:
             dc.join_expired(state, now)
         elif kind == GATE_TIMER:

@@ -252,7 +252,7 @@ class Coordinator:
             entry = self.join.find(name)
             assert entry is not None
             self.join.offer(name, now)
-            self._phase_changed(entry, "does not answer", state, now)
+            self._phase_changed(entry, "not responding", state, now)
 
     def order_done(self, sender: str, message: OrderDone, now: Milliseconds) -> None:
         """Handle a member's reply to an action request that produces no operation result."""
@@ -279,7 +279,7 @@ class Coordinator:
                 return
         self.join.tell_all(name)
         self.join.offer(name, now)
-        self._phase_changed(entry, "new controller", state, now)
+        self._phase_changed(entry, "controller restarted", state, now)
 
     def join_expired(self, state: State, now: Milliseconds) -> None:
         """Handle the members whose join has timed out."""
@@ -288,7 +288,7 @@ class Coordinator:
         self.join.expired(now)
         for entry in self.join.members:
             if entry.phase is not before[entry.member.name]:
-                self._phase_changed(entry, "did not come in time", state, now)
+                self._phase_changed(entry, "did not join in time", state, now)
 
     def _phase_changed(self, entry: JoinMember, why: str, state: State, now: Milliseconds) -> None:
         if entry.phase in (JoinPhase.ABSENT, JoinPhase.GONE, JoinPhase.OFFERED):
@@ -333,7 +333,7 @@ class Coordinator:
             self._agreed = True
             return True
         self._fetching = chosen.member.name
-        self._outbox.note("info", "join.fetch", f"the CIB of {self._fetching} is the newest", node=self._fetching)
+        self._outbox.note("info", "join.fetch", f"fetching the newest CIB from {self._fetching}", node=self._fetching)
         self._outbox.say(self._fetching, FetchCib(self.term))
         self._outbox.timer(FETCH_TIMER, now + self._settings.join_bound_ms * self._fetch_attempt)
         return False
@@ -372,7 +372,7 @@ class Coordinator:
         That CIB may hold acknowledged changes, so it is passed over only if the member does not join.
         """
         if name := self._fetching:
-            self.fetch_failed("it did not come in time")
+            self.fetch_failed("timed out")
             self._unfetched.discard(name)
             self._fetch_attempt += 1
             self.join.offer(name, now)
@@ -380,7 +380,7 @@ class Coordinator:
     def fetch_failed(self, why: str) -> None:
         """Exclude a CIB that could not be fetched or parsed, so that another member's is chosen."""
         if self._fetching:
-            self._outbox.note("warning", "join.fetch_failed", f"the CIB of {self._fetching} could not be had: {why}")
+            self._outbox.note("warning", "join.fetch_failed", f"cannot fetch the CIB from {self._fetching}: {why}")
             self._unfetched.add(self._fetching)
             self._fetching = ""
             self._agreed = False
@@ -403,7 +403,7 @@ class Coordinator:
         """
         if self._only_stops and not emptying and now >= self._hold.until:
             self._only_stops = False
-            self.execution.abort("nothing is waited for any more", now)
+            self.execution.abort("the wait for other nodes has ended", now)
         self.execution.look_at_ended(now)
         self.remotes.check_watched(now)
         self._dirty = max(self._dirty, self.execution.take_recompute())
@@ -469,8 +469,8 @@ class Coordinator:
     def nodes_reset_themselves(self, now: Milliseconds) -> None:
         """Record that nodes support watchdog self-fencing, which allows resources to start without a fence device."""
         if self._agreed and self._quorum.config_writes and (requests := self._cib.missing_watchdog()):
-            self._outbox.write(Upkeep("that nodes have a watchdog"), requests, force=True)
-            self.execution.abort("nodes reset themselves by their watchdog", now)
+            self._outbox.write(Upkeep("enable have-watchdog"), requests, force=True)
+            self.execution.abort("watchdog self-fencing became available", now)
 
     @property
     def answered(self) -> tuple[str, ...]:
@@ -487,14 +487,14 @@ class Coordinator:
         if self._asked or self._writes or self._retry_at is not None or not self.execution.may_compute(now):
             return
         if self._quorum.config_writes and (requests := self._cib.outdated_watchdog()):
-            self._outbox.write(Upkeep("that no watchdog counts"), requests, force=True)
+            self._outbox.write(Upkeep("disable have-watchdog"), requests, force=True)
             return
         if requests := self._cib.stray_states():
-            self._outbox.write(Upkeep("what is known of a node under its new id"), requests)
+            self._outbox.write(Upkeep("move node states to their new IDs"), requests)
             return
         self.private.end_with_machines()
         if requests := self.remotes.upkeep(self._quorum):
-            self._outbox.write(Upkeep("which remote nodes are used"), requests)
+            self._outbox.write(Upkeep("record whether remote nodes are in use"), requests)
             return
         if now < self.remotes.joins.wait_until and self.remotes.joins.pending:
             if self._held_until != self.remotes.joins.wait_until:
@@ -532,7 +532,7 @@ class Coordinator:
     def _transition_delay(self) -> Hold:
         """Return the hold for transition-delay. It counts from the first event, so constant events cannot extend it."""
         since, delay = self.execution.disturbed_at, self._cib.options().transition_delay_ms
-        return Hold(Milliseconds(since + delay if since is not None else 0), "for more to happen (transition-delay)")
+        return Hold(Milliseconds(since + delay if since is not None else 0), "for further events (transition-delay)")
 
     @property
     def advice(self) -> Notices:
@@ -574,7 +574,7 @@ class Coordinator:
             graph = without_starts(graph, len(self._cib.node_names()))
         if unprobed := self.register.unprobed:
             graph = without_starts(graph, len(self._cib.node_names()))
-            notes = (*notes, f"Nothing is started before the reset of {', '.join(unprobed)} is over.")
+            notes = (*notes, f"No resources will be started until the fencing of {', '.join(unprobed)} has finished.")
         if elsewhere := {name: mark for name, mark in self._cib.under_other_manager().items() if name not in probed}:
             graph = other_manager.looks_only(graph)
             notes, plans = (*notes, other_manager.sentence(elsewhere)), ()
@@ -606,7 +606,7 @@ class Coordinator:
         """Retry a failed scheduler run after a short delay. A repeated error is logged only once."""
         if request == self._asked:
             self._asked = 0
-            text = f"nothing is decided: {reason}"
+            text = f"the scheduler failed, so no resources can be started, stopped or recovered: {reason}"
             if text not in self._notes:
                 self._notes = (text,)
                 self._outbox.note("error", "schedule.failed", text)
@@ -634,7 +634,7 @@ class Coordinator:
             going = [name for name, mark in marks if other_manager.is_about_to_go(mark, self._generation(name))]
             probed = (name for name in self.register.probed() if not self._withheld.may_include_probe(name))
             if requests := self._cib.clear_marks(name for name in probed if name not in going):
-                self._outbox.write(Upkeep("what runs on a node"), requests, force=True)
+                self._outbox.write(Upkeep("clear the marks of probed nodes"), requests, force=True)
         wait = self._cib.options().cluster_recheck_interval_ms
         graph = self.execution.graph
         if graph is not None and graph.recheck_at is not None:
@@ -656,7 +656,7 @@ class Coordinator:
             self._writes -= 1
         if not ok:
             self._outbox.note(
-                "error", "cib.refused", f"the CIB refused a write: {reason}", purpose=type(purpose).__name__
+                "error", "cib.refused", f"the DC could not update the CIB: {reason}", purpose=type(purpose).__name__
             )
         match purpose:
             case ResultsRecorded():
@@ -699,7 +699,7 @@ class Coordinator:
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE) and (
             requests := entries(self._cib, self.execution.under_way(), now)
         ):
-            self._outbox.write(Upkeep("what is under way"), requests)
+            self._outbox.write(Upkeep("record pending operations"), requests)
 
     def tell(self, state: State, advice: Notices) -> None:
         """Broadcast the DC's status if it has changed."""

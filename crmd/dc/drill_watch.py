@@ -64,7 +64,10 @@ class DrillWatch:
         if now - self._heard_at < SILENCE_MS:
             return []
         self._given_up_at = self._start_at = now
-        text = f"{seen.mark.text}: its command on {seen.mark.origin} is heard no more, and the DC takes it back"
+        text = (
+            f"{seen.mark.text}: the drill command on {seen.mark.origin} stopped responding, so the DC is "
+            "rolling the drill back"
+        )
         return [Note("warning", "drill.given_up", text, {"node": seen.mark.node}), *self._undo(seen, now, 0)]
 
     def _undo(self, seen: DrillSeen, now: int, waited_ms: int) -> list[Undo | Note]:
@@ -72,7 +75,7 @@ class DrillWatch:
         if mark.kind == "move" or (seen.is_member and not seen.is_going):
             return [Undo.ERASE]
         if waited_ms >= RETURN_MS or seen.age_s > STARTS_WITHIN_S:
-            text = f"{mark.text}: {mark.node} has not come back; 'crm cluster start' there"
+            text = f"{mark.text}: {mark.node} has not rejoined the cluster; run 'crm cluster start' on that node"
             return [Note("error", "drill.node_away", text, {"node": mark.node}), Undo.ERASE]
         steps: list[Undo | Note] = [Undo.RELEASE] if seen.is_held else []
         if mark.by_ssh and not seen.is_member and not seen.is_going and now >= self._start_at:

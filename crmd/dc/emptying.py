@@ -20,4 +20,4 @@ def sentences(emptying: tuple[str, ...], *, fencing: bool) -> tuple[str, ...]:
     if not emptying or fencing:
         return ()
     names = ", ".join(emptying)
-    return (f"heartbeat died on {names}: nothing is started elsewhere before what runs there is stopped.",)
+    return (f"heartbeat died on {names}. Failover is delayed until the resources there have stopped.",)

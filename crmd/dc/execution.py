@@ -71,7 +71,8 @@ PATIENCE_TIMER = Timer(Whose.DC, "patience")
 PATIENCE_MS = 500
 """How long to wait for operations in flight before scheduling around them. Most operations finish sooner."""
 _UNANSWERED_PROBE = (
-    "; nobody knows whether {0} runs on {1}, so it counts as active there, and where it runs elsewhere as active twice"
+    "; the state of {0} on {1} is unknown, so it is treated as active there, and as active on multiple "
+    "nodes if it also runs elsewhere"
 )
 
 
@@ -175,7 +176,11 @@ class Execution:
     def left_out(self) -> str:
         """A log message suffix that names the excluded resources, which the saved scheduler input does not show."""
         names = dict.fromkeys(one.resource for one in sorted(self._told))
-        return f"; what is in flight, and tied to it, is left out: {', '.join(names)}" if names else ""
+        return (
+            (f"; deferred, with their related resources, until pending operations finish: {', '.join(names)}")
+            if names
+            else ""
+        )
 
     @property
     def is_as_told(self) -> bool:
@@ -214,7 +219,7 @@ class Execution:
             return
         self._told &= left
         if self._transition is None or self._transition.over or not self._transition.part():
-            self.abort(f"what was in flight for {ended[0].resource} has ended", now, own=True)
+            self.abort(f"the pending operation of {ended[0].resource} finished", now, own=True)
             return
         self.look_again(now)
 
@@ -231,7 +236,7 @@ class Execution:
 
     def prepare(self, graph: Graph) -> int:
         """Create a transition for `graph`, alongside any unfinished ones, and return its number of actions."""
-        assert self.is_as_told, "a transition begins while something is in flight that it does not know"
+        assert self.is_as_told, "the new transition does not account for an operation in flight"
         self._older = self._open
         self.number += 1
         limit = self._cib.options().node_action_limit
@@ -270,7 +275,7 @@ class Execution:
                 self._outbox.note(
                     "notice",
                     "transition.aborted",
-                    f"transition {transition.number} is aborted: {reason}",
+                    f"transition {transition.number} aborted: {reason}",
                     transition=transition.number,
                 )
             elif transition is not newest:
@@ -380,11 +385,16 @@ class Execution:
         if action.kind == CRM_EVENT:
             self._fire_event(action, key, stamp, now)
         elif action.kind == PSEUDO_EVENT:
-            self._outbox.note("notice", "guest.down", f"{node} is down with what it ran in", node=node)
-            self._outbox.write(Upkeep("that a guest is down"), self.routes.mark_down(node, fenced=True))
+            self._outbox.note(
+                "notice",
+                "guest.down",
+                f"{node} is considered fenced because its virtual machine or container is down",
+                node=node,
+            )
+            self._outbox.write(Upkeep("record that a guest node is down"), self.routes.mark_down(node, fenced=True))
             self.node_away(node, now)
         elif not self.routes.takes_orders(node):
-            self._failed(action, key, f"{node or 'its node'} takes no orders", now)
+            self._failed(action, key, f"{node or 'its node'} is not available to run actions", now)
         elif is_cancel(action):
             resource = action.resource.id if action.resource else ""
             interval = int(meta(action, "interval", "0") or "0")
@@ -392,7 +402,7 @@ class Execution:
         elif is_delete(action):
             self.routes.say(node, ForgetOrder(stamp, key, action.resource.id if action.resource else ""))
         elif self._join.lacks(node, REMOTE_NODES) and (connection_of(action) or starts_a_bundle(action)):
-            why = f"{node} is of a version without remote nodes, guests and bundles"
+            why = f"{node} runs a version that does not support remote nodes, guest nodes or bundles"
             code = OcfExit.OK if action.task == "stop" else OcfExit.NOT_INSTALLED
             self._record(node, operation_of(action, key), code, OperationStatus.DONE, why, 0)
         else:
@@ -419,11 +429,13 @@ class Execution:
             case "stonith":
                 self.fencings.fire(action, now)
             case "do_shutdown":
-                self._outbox.note("notice", "order.leave", f"{node} may leave: nothing runs there any more", node=node)
+                self._outbox.note(
+                    "notice", "order.leave", f"{node} can now shut down: its managed resources have stopped", node=node
+                )
                 if self._join.joined(node):
                     self._outbox.say(node, LeaveOrder(stamp, key, self._join.all_know(LEFT_RUNNING)))
                 else:
-                    self._failed(action, key, f"{node} takes no orders", now)
+                    self._failed(action, key, f"{node} is not available to run actions", now)
             case "clear_failcount":
                 names = failures_of(self._cib.transient(node), resource)
                 recorded = forget_last_failure(self._cib, node, resource)
@@ -436,11 +448,11 @@ class Execution:
             case "lrm_delete":
                 self._outbox.write(Upkeep("removing a history"), self._cib.delete_resource_history(node, resource))
             case _:
-                self._failed(action, key, f"the task {action.task} is not known", now)
+                self._failed(action, key, f"unknown action type {action.task}", now)
 
     def _failed(self, action: Action, key: str, why: str, now: Milliseconds) -> None:
         self._outbox.note(
-            "warning", "transition.action_failed", f"{action.task_key} cannot be done: {why}", **action_fields(action)
+            "warning", "transition.action_failed", f"cannot execute {action.task_key}: {why}", **action_fields(action)
         )
         self.repetition.failed(action, why)
         parsed = TransitionKey.parse(key)
@@ -458,16 +470,16 @@ class Execution:
         self._outbox.note(
             "error",
             "action.lost",
-            f"no result of {action.task_key} on {action.node_name}: it counts as failed",
+            f"no result of {action.task_key} on {action.node_name} arrived in time; treating the action as failed",
             **action_fields(action),
             reason="did not return a result in time",
         )
         if action.resource is not None and not is_cancel(action) and not is_delete(action):
             self._record_lost(action.node_name or "", operation_of(action, transition.key(action)))
-        self.repetition.failed(action, "no result came")
+        self.repetition.failed(action, "no result received")
         transition.fail(identity, now)
         self._go_on(now)
-        self.abort(f"{action.task_key} was lost", now, own=True)
+        self.abort(f"{action.task_key} returned no result", now, own=True)
 
     def foreign_lost(self, now: Milliseconds) -> None:
         """Record failures for the inherited operations whose results are overdue."""
@@ -587,7 +599,7 @@ class Execution:
     def _not_under_way(self, node: str, resource: str, key: str) -> None:
         """Delete the pending entry of an operation that ended without a result to replace it."""
         if requests := self._cib.delete_under_way(node, resource, key):
-            self._outbox.write(Upkeep("what is not under way any more"), requests)
+            self._outbox.write(Upkeep("delete a pending operation"), requests)
 
     def _action_of(self, key: str) -> tuple[Transition | None, Action | None]:
         for transition in self._open:

@@ -197,21 +197,21 @@ class FencingOrders:
             del self._requests[identity]
             if action := self._transitions.in_flight(entry.transition, entry.action_id):
                 self._transitions.end(action, now, done=False)
-            self._transitions.abort(f"{entry.target} was fenced and has been back since", now)
+            self._transitions.abort(f"{entry.target} was fenced but has rejoined since", now)
             return
         is_remote = self._cib.is_remote(entry.target)
         self._transitions.node_away(entry.target, now)
         for node in [node for node, session in self._routes.sessions.items() if session.owner == entry.target]:
             # The graph may fence the node next, although a member that failed to connect earlier could take over.
             self._transitions.remote_lost(node, now)
-            self._transitions.abort(f"the owner of {node} was fenced", now)
+            self._transitions.abort(f"the cluster node hosting the connection to {node} was fenced", now)
         if not is_remote:
             self.fenced[entry.target] = life
             self._outbox.put(ToHeartbeat(KnownDown(entry.target, life)))
         if requests := self._cib.clear_marks((entry.target,)):
-            self._outbox.write(Upkeep("what runs on a node"), requests, force=True)
+            self._outbox.write(Upkeep("clear the marks of a fenced node"), requests, force=True)
         if self._cib.takes_histories_along(entry.target):
-            self._transitions.abort(f"what was to migrate from {entry.target} has to be looked for", now)
+            self._transitions.abort(f"resources that were migrating from {entry.target} must be probed", now)
         down = self._routes.mark_down(entry.target, fenced=True) if is_remote else self._cib.fenced(entry.target)
         self._outbox.write(FencedRecorded(entry.target), down)
 
@@ -256,8 +256,9 @@ class FencingOrders:
         following = (
             f"next attempt in {wait} ms"
             if again
-            else f"after {failures} failures (stonith-max-attempts) it is tried again when something changes in the "
-            f"cluster, or after cluster-recheck-interval; if it is surely down: stonith_admin --confirm={entry.target}"
+            else f"giving up after {failures} failures (stonith-max-attempts) until the cluster changes or "
+            "cluster-recheck-interval expires. Only if you have verified that the node is powered off, "
+            f"run: stonith_admin --confirm={entry.target}"
         )
         self._outbox.note(
             "error",

@@ -23,8 +23,8 @@ FILES_TIMER = Timer(Whose.DC, "files")
 ANSWER_MS = 60_000
 """How long to wait for a member. It allows for slow resolution of the host names in ha.cf."""
 NOT_ALL = (
-    "this takes a cluster whose members are all up, have joined, and are of a version that can do it",
-    ("update nodes of version 0.1.0 first, or change the files on each node and restart it, one after the other",),
+    "changing ha.cf or authkeys online requires all members to have joined and to run a version that supports it",
+    ("upgrade any nodes that run version 0.1.0, or edit the files on each node and perform a rolling restart",),
 )
 """The error message and advice for a cluster in which some member cannot apply the change."""
 
@@ -75,13 +75,13 @@ class FileChanges:
     def away(self, name: str, now: Milliseconds) -> None:
         """Record a failure for a member whose controller exited before replying."""
         if name in self._answers and self._answers[name] is None:
-            text = "its controller ended before it had answered"
+            text = "the controller exited before it replied"
             self._answers[name] = FilesTaken(self._number, ok=False, problems=(text,))
             self._go_on(now)
 
     def expired(self, now: Milliseconds) -> None:
         """Record a failure for each member that has not replied in time."""
-        late = FilesTaken(self._number, ok=False, problems=(f"it did not answer within {ANSWER_MS // 1000} s",))
+        late = FilesTaken(self._number, ok=False, problems=(f"no reply within {ANSWER_MS // 1000} s",))
         self._answers = {name: taken or late for name, taken in self._answers.items()}
         self._go_on(now)
 
@@ -94,7 +94,9 @@ class FileChanges:
         if self._trial and not request.trial:
             wrong = [text for name, taken in answers.items() if not taken.ok for text in _told(name, taken)]
             if wrong or (wrong := _apart(answers) or _unsafe_switch(answers)):
-                self._refuse("nothing was changed anywhere, because it can't be done on every member", tuple(wrong))
+                self._refuse(
+                    "no files were changed, because the change cannot be applied on every member", tuple(wrong)
+                )
                 self._begin(now)
             else:
                 self._order(now, trial=False)
@@ -131,5 +133,7 @@ def _apart(answers: dict[str, FilesTaken]) -> list[str]:
     for name, own in keys.items():
         without = [other for other, theirs in keys.items() if not accepts(theirs, own)]
         if without:
-            problems.append(f"{name} would seal with its key {own.sealing}, which {', '.join(without)} would not have")
+            problems.append(
+                f"{name} would use key {own.sealing} in authkeys, which would be missing on {', '.join(without)}"
+            )
     return problems

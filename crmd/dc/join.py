@@ -233,7 +233,7 @@ class Join:
             if not self.fencing and now < entry.since + UNFENCED_BOUND_MS:
                 entry.deadline = Milliseconds(min(now + self._join_bound_ms, entry.since + UNFENCED_BOUND_MS))
                 continue
-            text = f"the controller of {name} did not come in time ({entry.phase.value}): going on without it"
+            text = f"the controller on {name} did not join in time (phase: {entry.phase.value}); continuing without it"
             self._outbox.note("warning", "join.gone", text, node=name, phase=entry.phase.value)
             entry.phase = JoinPhase.GONE
         self._set_timer()
@@ -249,8 +249,9 @@ class Join:
             return
         entry.missed = True
         text = (
-            f"{name} is heard, but its controller does not answer: nothing is decided until it does. Does a firewall "
-            "let TCP pass between the nodes, on the port of udpport?"
+            f"{name} sends heartbeats, but its controller does not answer, so no resources can be "
+            "managed. Check that the firewall allows TCP between the nodes on the port set by 'udpport' "
+            "in ha.cf."
         )
         self._outbox.note("error", "join.unheard", text, node=name)
 

@@ -85,7 +85,7 @@ class NodeRegister:
         """Handle a member's confirmation, and admit the member if it was held back and is no longer being fenced."""
         if name := self._gate.heard(sender, number):
             self._outbox.write(JoinRecorded((name,)), self._cib.member_joined(name))
-            self._execution.abort(f"the reset of {name} is over and it answers", now)
+            self._execution.abort(f"the fencing of {name} has ended and the node is responding", now)
 
     def away(self, name: str, now: Milliseconds) -> None:
         """Drop the actions and fencing operations of a member whose controller has become unavailable."""
@@ -116,7 +116,7 @@ class NodeRegister:
                 self._learn_down(name, now)
         for name in [name for name, before in self._unprobed.items() if self._resets.ended(name) - before]:
             del self._unprobed[name]
-            self._execution.abort(f"{name} was reset", now)
+            self._execution.abort(f"{name} was fenced", now)
         self._release_silent(now)
         self._gate.resets_changed()
         self._execution.fencings.resets_changed(now)
@@ -125,7 +125,7 @@ class NodeRegister:
         """Unblock resource starts for each lost idle node that a fence device is no longer acting on."""
         for name in sorted(name for name in self._silent if not self._resets.under_way(name)):
             self._silent.remove(name)
-            self._execution.abort(f"the reset of {name} is over", now)
+            self._execution.abort(f"the fencing of {name} has ended", now)
 
     def _may_run_something(self, name: str) -> bool:
         """Return whether the CIB shows a node as up, with an operation history, or with resources left running.
@@ -145,11 +145,11 @@ class NodeRegister:
         """Hold back a healthy member because an administrator has requested its fencing."""
         if self._join.joined(name) and not self._gate.holds(name):
             self._outbox.write(JoinRecorded((name,)), self._hold_back(name, idle=False, is_known=True))
-            self._execution.abort(f"{name} is to be reset", now)
+            self._execution.abort(f"fencing of {name} was requested", now)
 
     def _hold_back(self, name: str, *, idle: bool, is_known: bool = False) -> list[CibRequest]:
         """Hold a member back and return the CIB updates. `is_known` means that its resources are already recorded."""
-        text = f"{name} is given nothing to run until its reset is over"
+        text = f"no resources will be started on {name} until its pending fencing has finished"
         self._outbox.note("notice", "join.held", text, node=name)
         self._gate.hold(name)
         if not is_known:
@@ -184,7 +184,8 @@ class NodeRegister:
     def advice(self) -> Notices:
         """Status notices for the members that are held back by a pending fencing."""
         return {
-            f"{name} is given nothing to run until its reset is over.": state_topic(name) for name in self._gate.held
+            f"{name} cannot start resources until its pending fencing has finished.": state_topic(name)
+            for name in self._gate.held
         }
 
     def probed(self) -> tuple[str, ...]:
@@ -198,7 +199,7 @@ class NodeRegister:
     def keep_numbers(self) -> None:
         """Restore the record of the highest assigned node ID if a configuration change removed or lowered it."""
         if requests := self._cib.numbers.to_keep(self._cib.document):
-            self._outbox.write(Upkeep("the highest id of a node"), requests)
+            self._outbox.write(Upkeep("record the highest node ID"), requests)
 
     def quorum(self, quorum: Quorum) -> None:
         """Record a change of quorum, and admit the members that were waiting for quorum."""
@@ -266,7 +267,7 @@ class NodeRegister:
         """Return and log the lost nodes that need no fencing because they never ran a resource."""
         names = spared(self._join.members, rows, self._cib.node_names(), left)
         for name in names:
-            text = f"{name} fell silent before it was given anything to run: it needs no fencing"
+            text = f"{name} was lost before it ran any resources, so it does not need to be fenced"
             self._outbox.note("notice", "join.spared", text, node=name)
             if self._resets.under_way(name):
                 self._unprobed[name] = self._resets.ended(name)

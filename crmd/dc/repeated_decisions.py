@@ -81,10 +81,12 @@ class Repetition:
         if not self.until:
             return ""
         named = sorted(self._last, key=lambda name: (name not in self._why, name))
-        parts = [f"{name} ({self._why.get(name, 'done, and wanted again')})" for name in named[:TOLD_ACTIONS]]
+        parts = [
+            f"{name} ({self._why.get(name, 'succeeded but was scheduled again')})" for name in named[:TOLD_ACTIONS]
+        ]
         if more := len(named) - len(parts):
             parts.append(f"{more} more")
-        return f"the same is tried again and again and brings nothing: {', '.join(parts)}"
+        return f"the same is tried again and again without progress (transition loop): {', '.join(parts)}"
 
 
 def _name(action: Action) -> str:

@@ -71,9 +71,9 @@ def judge(result: Finished, transition: Transition | None, uuid: str, offsets: F
 def in_words(result: Finished) -> str:
     """Describe an operation result for the log, such as `returned 6 (not configured): the reason`."""
     if result.status is not DONE:
-        ended = f"ended as {result.status.name.lower().replace('_', ' ')}"
+        ended = f"ended with status '{result.status.name.lower().replace('_', ' ')}'"
     else:
-        ended = f"returned {result.exit_code} ({_MEANINGS.get(result.exit_code, 'no code of the OCF')})"
+        ended = f"returned {result.exit_code} ({_MEANINGS.get(result.exit_code, 'not an OCF exit code')})"
     return f"{ended}: {result.exit_reason}" if result.exit_reason else ended
 
 

@@ -114,7 +114,9 @@ class DcClients:
             case UpdateAttribute():
                 self.dampening.changed(origin, message.number, request, now)
             case _:
-                self._answer(origin, message.number, Failed(request.id, 76, "this is not for the DC to answer"))
+                self._answer(
+                    origin, message.number, Failed(request.id, 76, "the DC does not handle this type of request")
+                )
 
     def _fence(
         self,
@@ -156,14 +158,16 @@ class DcClients:
         number = message.number
         what = request.resource or "all resources"
         asker = message.asker or f"a tool on {origin}"
-        self._outbox.note("notice", "cleanup", f"{what} on {request.node or 'all nodes'}: cleaned up for {asker}")
+        self._outbox.note(
+            "notice", "cleanup", f"cleaning up {what} on {request.node or 'all nodes'}, requested by {asker}"
+        )
         found = 0
         configured = configured_names(self._cib)
         remotes = [each.name for each in recorded_states(self._cib.document)]
         for node in remotes:
             if request.resource in ("", node) and (requests := remote_states.back(self._cib, node)):
-                self._outbox.write(Upkeep("that a remote node is tried again"), requests)
-                self._execution.abort(f"{node} is tried again", now)
+                self._outbox.write(Upkeep("allow another connection attempt to a remote node"), requests)
+                self._execution.abort(f"retrying the connection to {node}", now)
         for node in (*self._cib.node_rows(), *remotes):
             if request.node and node != request.node:
                 continue
@@ -181,7 +185,7 @@ class DcClients:
                 found += 1
                 self._forget(_Cleanup(origin, number, node, resource, request, base_name(resource) not in configured))
         if not found:
-            text = f"there is nothing to clean up of {request.resource or 'any resource'}"
+            text = f"nothing to clean up for {request.resource or 'any resource'}"
             gone = self._gone.pop((origin, number), _Gone())
             self._answer(origin, number, Done(request.id, text + _told_of_kept(gone)))
 
@@ -277,7 +281,9 @@ class DcClients:
         same = (purpose.origin, purpose.number)
         if all((entry.origin, entry.number) != same for entry in self._cleanups.values()):
             text = _outcome(cleanup.request.resource, self._gone.pop(same, None))
-            self._answer(*same, Done(0, text) if ok else Failed(0, 1, "the CIB refused the change"))
+            self._answer(
+                *same, Done(0, text) if ok else Failed(0, 1, "the cleanup failed because the CIB could not be updated")
+            )
 
 
 def told_of_fencing(done: FencingDone) -> Done | Failed:
@@ -298,8 +304,8 @@ def _is_selected_failure(entry: HistoryEntryView, request: CleanupResource) -> b
 
 def _told_of_kept(gone: _Gone) -> str:
     told = {
-        "no longer configured, and stopped as soon as the cluster may": gone.kept,
-        "not forgotten, since it may be migrating there": gone.awaited,
+        "no longer configured, and will be stopped as soon as possible": gone.kept,
+        "skipped because a live migration may be in progress": gone.awaited,
     }
     return "".join(f"; {words}: {', '.join(names)}" for words, names in told.items() if names)
 
@@ -310,9 +316,9 @@ def _outcome(resource: str, gone: _Gone | None) -> str:
         text = f"{resource or 'everything'} was cleaned up; it will be probed again"
         return text if gone is None else text + _told_of_kept(gone)
     names = ", ".join(gone.names)
-    text = f"{names} {'is' if len(gone.names) == 1 else 'are'} no longer configured, and forgotten"
+    text = f"cleared the state of {names}, which {'is' if len(gone.names) == 1 else 'are'} no longer configured"
     if not resource:
         text = f"everything was cleaned up and will be probed again; {text}"
     if gone.may_run:
-        text += f"; what may still run ({', '.join(gone.may_run)}) has to be stopped by hand"
+        text += f"; these resources may still be running and must be stopped by hand: {', '.join(gone.may_run)}"
     return text + _told_of_kept(gone)

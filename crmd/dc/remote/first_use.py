@@ -55,11 +55,11 @@ class FirstUse:
     def advice(self) -> tuple[str, ...]:
         """Status notices about blocked bundles and about members that do not support remote nodes."""
         if not remote_use.is_declared(self._cib):
-            return (f"No bundle is started: {self.why_not}.",) if has_bundles(self._cib.document) else ()
+            return (f"Bundles cannot be started: {self.why_not}.",) if has_bundles(self._cib.document) else ()
         names = (each.member.name for each in self._join.members)
         return tuple(
-            f"{name} is of a version without remote nodes, guests and bundles. It gets none of them, and decides "
-            "nothing when the others are gone: update it."
+            f"{name} runs a version that does not support remote nodes, guest nodes or bundles. It "
+            f"cannot host them, and cannot manage the cluster if the other nodes fail. Upgrade {name}."
             for name in names
             if self._join.lacks(name, REMOTE_NODES)
         )

@@ -97,7 +97,7 @@ class RemoteJoins:
                 self._routes.expect_join(node, member)
                 if is_owner:
                     self._execution.remote_lost(node, now)
-                    self._execution.abort(f"the link to {node} is lost", now)
+                    self._execution.abort(f"the connection to {node} was lost", now)
             case TryToReach():
                 for each in capable_members(self._join):
                     self._outbox.say(each, message)

@@ -243,7 +243,7 @@ class RemoteNodes:
 
     def _advice(self, facts: dict[str, Facts]) -> Iterator[tuple[str, Topic]]:
         for each in self._reachability.absent():
-            yield f"{each.name} is not connected to: {each.absent}.", state_topic(each.name)
+            yield f"{each.name} is not connected: {each.absent}.", state_topic(each.name)
         awaited = []
         for node, state in self.states.items():
             if state is State.FOREIGN_OWNER:
@@ -286,7 +286,7 @@ class RemoteNodes:
         for node, session in list(self._routes.sessions.items()):
             if _is_due(session.retry_deadline, now):
                 self._routes.apply(node, NoAnswer())
-                self._execution.abort(f"no member reaches {node}", now)
+                self._execution.abort(f"no cluster node can reach {node}", now)
             if _is_due(session.lease_deadline, now):
                 self._lease_expired(node, now)
         if _is_due(self._takeover_deadline, now):
@@ -298,7 +298,7 @@ class RemoteNodes:
     def _lease_expired(self, node: str, now: Milliseconds) -> None:
         self._routes.set_lease_deadline(node, None)
         if not self._cib.options().stonith_enabled and _presence(state_of(self._cib, node)) is not Presence.DOWN:
-            text = f"the lease of {node} has expired, so its resources count as stopped"
+            text = f"the lease of remote node {node} has expired, so its resources are assumed to be stopped"
             self._outbox.note("warning", "remote.empty", text, node=node)
             self._outbox.write(Upkeep("an expired lease"), self._routes.mark_down(node, fenced=False))
             self._execution.abort(text, now)

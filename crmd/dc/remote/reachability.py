@@ -91,7 +91,7 @@ class Reachability:
         """Allow the connection again after a successful ping."""
         if member in self.excluded_members().get(node, ()):
             self._outbox.write(Upkeep("a connection's fail count"), self._cib.clear_failures(member, node))
-            self._execution.abort(f"{member} reaches {node} again", now)
+            self._execution.abort(f"{member} can reach {node} again", now)
         if state_of(self._cib, node).absent not in ("", *NOT_YET_USED):
             self._outbox.write(Upkeep("a remote node's return"), remote_states.back(self._cib, node))
-            self._execution.abort(f"{node} answers again", now)
+            self._execution.abort(f"{node} is reachable again", now)
