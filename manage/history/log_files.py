@@ -12,9 +12,8 @@ from typing import IO
 
 from manage.ground.packing import is_packed, open_unpacked
 from manage.history.log_entry import LineClock, LogEntry, read_entry
+from manage.history.log_lines import check_encoding, read_lines, skip_line
 
-LINE_BYTES_MAX = 65_536
-"""Of a longer line the rest counts as a further line."""
 FOLLOWING_MAX = 500
 """Lines without a time that are kept with the one before them; a program that went wild writes more."""
 DISORDER_S = 5.0
@@ -40,6 +39,7 @@ def lines_between(path: Path, since: float, until: float, zone: tzinfo) -> Itera
         # Nothing in a file is later than its last change.
         if newest >= since - DISORDER_S:
             with open_unpacked(each, each.name) as file:
+                check_encoding(file, str(each))
                 clock = LineClock(zone, newest)
                 if not is_packed(each.name):
                     file.seek(place_of(file, clock, since - DISORDER_S))
@@ -60,8 +60,7 @@ def within(file: IO[bytes], clock: LineClock, since: float, until: float) -> Ite
     """Yield the lines of a time frame from a place in a log on, with what follows each one."""
     at: float | None = None
     held: list[str] = []
-    while data := file.readline(LINE_BYTES_MAX):
-        line = data.decode(errors="replace").rstrip("\n")
+    for line in read_lines(file):
         written = clock.at(line)
         if written is None:
             if at is not None and len(held) < FOLLOWING_MAX:
@@ -88,16 +87,16 @@ def place_of(file: IO[bytes], clock: LineClock, since: float) -> int:
             low = middle
     file.seek(low)
     if low:
-        file.readline(LINE_BYTES_MAX)
+        skip_line(file)
     return file.tell()
 
 
 def _time_after(file: IO[bytes], clock: LineClock, place: int, end: int) -> float | None:
     """When the first line with a time was written that begins between two places."""
     file.seek(place)
-    file.readline(LINE_BYTES_MAX)
-    while file.tell() < end and (data := file.readline(LINE_BYTES_MAX)):
-        at = clock.at(data.decode(errors="replace"))
-        if at is not None:
+    skip_line(file)
+    for line in read_lines(file):
+        at = clock.at(line)
+        if at is not None or file.tell() >= end:
             return at
     return None

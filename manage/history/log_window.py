@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from datetime import tzinfo
 from io import BytesIO
-from itertools import chain
+from itertools import chain, islice
 from typing import IO
 
 from msgspec import Struct
@@ -16,7 +16,8 @@ from msgspec import Struct
 from manage.ground.packing import is_packed, open_unpacked
 from manage.history.kept_file import KeptFile
 from manage.history.log_entry import LineClock, LogEntry, read_entry
-from manage.history.log_files import DISORDER_S, place_of, within
+from manage.history.log_files import DISORDER_S, FOLLOWING_MAX, place_of, within
+from manage.history.log_lines import check_encoding, read_lines, skip_line
 
 WINDOW_BYTES = 16 << 20
 """So much of a log is read for one page."""
@@ -79,7 +80,7 @@ def last_written(file: KeptFile, zone: tzinfo) -> float | None:
     with file.open() as opened:
         clock = LineClock(zone, file.changed_at)
         opened.seek(max(opened.seek(0, os.SEEK_END) - _END, 0))
-        written = [at for line in _lines(opened, _END) if (at := clock.at(line)) is not None]
+        written = [at for line in islice(read_lines(opened), _END) if (at := clock.at(line)) is not None]
     return max(written, default=None)
 
 
@@ -110,11 +111,12 @@ def _part(
     """The file from where its newest part begins, and whether that has all since then."""
     if is_packed(kept.name):
         return _unpacked(open_unpacked(file, kept.name), clock, until, most)
+    check_encoding(file, kept.name)
     begin, end = (place_of(file, clock, at) for at in (since - DISORDER_S, until))
     is_whole = end - begin <= most
     file.seek(begin if is_whole else end - most)
     if not is_whole:
-        file.readline()
+        skip_line(file)
     return file, is_whole
 
 
@@ -144,14 +146,6 @@ def _unpacked(file: IO[bytes], clock: LineClock, until: float, most: int) -> tup
 def _first(file: IO[bytes], clock: LineClock) -> float | None:
     """When the first line was written that says so; the place in the file stays."""
     place = file.tell()
-    found = next((at for line in _lines(file) if (at := clock.at(line)) is not None), None)
+    found = next((at for line in islice(read_lines(file), FOLLOWING_MAX) if (at := clock.at(line)) is not None), None)
     file.seek(place, os.SEEK_SET)
     return found
-
-
-def _lines(file: IO[bytes], most: int = 500) -> Iterator[str]:
-    for _ in range(most):
-        data = file.readline(_BLOCK)
-        if not data:
-            return
-        yield data.decode(errors="replace")
