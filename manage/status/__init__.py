@@ -1,4 +1,4 @@
-"""The state of the cluster for people: computed once, typed (`model`), rendered as text, XML, HTML or JSON.
+"""Computes the cluster status as a typed model (`model`) and renders it as text, XML, HTML or JSON.
 
-It only reads. Times are numbers in the model; renderers make text of them.
+This package never changes the cluster. The model stores times as numbers, which the renderers format.
 """

@@ -1,4 +1,4 @@
-"""Quick questions about a CIB: where a resource is active, whether a node is online."""
+"""Fast status queries on a CIB, such as where a resource is active or whether a node is online."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def _status(cib: Element) -> Element | None:
 
 
 def node_is_online(cib: Element, name: str) -> bool:
-    """Whether the status says that a node is a member of the cluster."""
+    """Return whether the status section lists a node as an online member of the cluster."""
     status = _status(cib)
     for state in [] if status is None else children(status):
         if state.get("uname") == name:
@@ -33,9 +33,9 @@ def node_is_online(cib: Element, name: str) -> bool:
 
 
 def status_about(document: Document, resources: Collection[str]) -> ClusterStatus:
-    """A status that is right about these resources and what is in one container with them; others may be missing.
+    """Return a status that is accurate only for `resources` and the other members of their groups and clones.
 
-    In a large cluster the others are nearly all that there is to read. Raises cib.errors.CibError.
+    Skipping unrelated resources saves most of the work in a large cluster. Raises cib.errors.CibError.
     """
     status = _status(document.root)
     if status is None or _HAVE_OTHERS_A_SAY(document.root):
@@ -62,10 +62,10 @@ _HAVE_OTHERS_A_SAY = finder(
     "status/node_state[@remote_node] | configuration/resources/bundle | configuration/resources//*[@type='remote']"
     " | configuration/resources//nvpair[@name='remote-node']"
 )
-"""Whether such a node is there is told by the history of a resource."""
+"""Finds remote, guest and bundle nodes, whose state depends on the operation history of other resources."""
 _ARE_OTHERS_MEANT = finder("configuration//*[@id-ref]")
 _NEEDED_BY_ALL = finder("configuration/resources/*[descendant-or-self::primitive[@class='stonith' or @template]]")
-"""What may be a fence device."""
+"""Finds the resources that may be fencing devices."""
 
 
 def _with_histories_of(element: Element, names: set[str]) -> Element:
@@ -78,7 +78,7 @@ def _with_histories_of(element: Element, names: set[str]) -> Element:
 
 
 def active_among(cib: Element, resources: list[str]) -> list[str]:
-    """Those of the resources that are active anywhere, in their order."""
+    """Return the given resources that are active on any node, in their original order."""
     if not _has_history(cib):
         return []
     active: set[str] = set()
@@ -97,7 +97,7 @@ def _has_history(cib: Element) -> bool:
 
 
 def active_nodes(cib: Element, resource: str) -> list[str]:
-    """The nodes where any part of a resource is active; empty at once where the status knows nothing."""
+    """Return the nodes on which any part of a resource is active."""
     if not _has_history(cib):
         return []
     found = []
@@ -112,13 +112,13 @@ def active_nodes(cib: Element, resource: str) -> list[str]:
 
 
 def placed_on(cib: Element, resource: str) -> list[str]:
-    """The same for a move or ban, which of what is in a bundle is about its containers."""
+    """Return the nodes that a move or ban of a resource refers to. For a bundled resource, these are the hosts."""
     bundles = cib.iterfind("configuration/resources/bundle")
     around = (each.get("id", "") for each in bundles for inner in each.iter("primitive") if inner.get("id") == resource)
     return active_nodes(cib, next(around, resource))
 
 
 def running_on(cib: Element, node: str) -> list[str]:
-    """The primitives that run on a node."""
+    """Return the IDs of the primitives that are active on a node."""
     primitives = [inner for view in read_status(Document(cib)).resources for inner in view.primitives()]
     return list(dict.fromkeys(view.id for view in primitives if any(each.name == node for each in view.nodes)))

@@ -1,4 +1,4 @@
-"""The parts of a status text: titled blocks of nested items."""
+"""The building blocks of the text status: titled sections with nested list items."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from msgspec import Struct, field
 
 
 class Item(Struct):
-    """A line with what belongs below it."""
+    """A list item and its nested items."""
 
     text: str
     below: list[Item] = field(default_factory=list)
 
 
 class Block(Struct):
-    """A part of the status with its title."""
+    """A titled section of the text status."""
 
     title: str
     items: list[Item]
@@ -24,12 +24,12 @@ class Block(Struct):
 
 
 def when(seconds: int) -> str:
-    """A time as people read it."""
+    """Format seconds since the epoch as local time, in the style of crm_mon."""
     return time.strftime("%a %b %e %H:%M:%S %Y", time.localtime(seconds))
 
 
 def item_lines(items: list[Item], depth: int) -> str:
-    """The items as lines, each level two blanks further in."""
+    """Render items as a bulleted list, with two spaces of indentation per level."""
     out = []
     for item in items:
         if item.text:
@@ -39,5 +39,5 @@ def item_lines(items: list[Item], depth: int) -> str:
 
 
 def plural(number: int, noun: str) -> str:
-    """`1 node`, `2 nodes`."""
+    """Return a count with its noun, such as `1 node` or `2 nodes`."""
     return f"{number} {noun}{'' if number == 1 else 's'}"

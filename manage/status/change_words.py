@@ -1,4 +1,4 @@
-"""What somebody changed in the configuration, in a few words, as a patch tells it."""
+"""Summarises the configuration changes in a CIB patch as short labels, such as `standby of n1`."""
 
 from __future__ import annotations
 
@@ -17,11 +17,14 @@ _SWITCHES = {
     "maintenance-mode": ("maintenance of the cluster", "end of maintenance of the cluster"),
     "is-managed": ("management of {} resumed", "management of {} suspended"),
 }
-"""Attributes with what it means that they are on, and off."""
+"""For each boolean attribute, the labels for enabling and disabling it.
+
+The console compares these labels with those from other nodes, which may run an older version, so they must not change.
+"""
 _UNNAMED_OPTION = "an option"
 _ROLES = {"stopped": "stop of {}", "started": "start of {}", "promoted": "promotion of {}"}
 _NAMED = frozenset({"primitive", "group", "clone", "master", "bundle", "template", "node"})
-"""Objects that people know; whatever is inside of one is told as a change of it."""
+"""The object types that labels name. A change inside such an object is reported as a change of the object."""
 _OF_MOVES = re.compile(r"cli-(?:ban|prefer)-(?P<resource>.+?)(?:-on-.+)?$")
 _ID_OF_SWITCH = re.compile(rf".*-(?P<name>{'|'.join([*_SWITCHES, 'target-role'])})$")
 
@@ -29,18 +32,18 @@ Steps = list[tuple[str, str | None]]
 
 
 def deeds(patch: Patch, nodes: Document) -> list[str]:
-    """Each change of an object, once. `nodes`: a document that has the names of the nodes, if nothing else."""
+    """Return one label for each configuration change in a patch. `nodes` is used only to look up node names."""
     told = (_words(change, nodes) for change in patch.changes if touches_configuration(change))
     return list(dict.fromkeys(words for words in told if words))
 
 
 def switched_on(attribute: str, about: str = "") -> str:
-    """The words for it that standby or maintenance begins."""
+    """Return the label of the change that enables standby or maintenance for an object."""
     return _SWITCHES[attribute][0].format(about)
 
 
 def may_undo(deed: str) -> set[str]:
-    """The words for what ends that, and for changes of which they don't say whether they did."""
+    """Return the labels of changes that revert the change labelled `deed`, or are too vague to rule that out."""
     for begins, ends in _SWITCHES.values():
         prefix, _, suffix = begins.partition("{}")
         if deed == begins:
@@ -54,7 +57,7 @@ def may_undo(deed: str) -> set[str]:
 def _words(change: Change, nodes: Document) -> str:
     steps, name, value = _attribute_of(change)
     if len(steps) < 4:
-        return ""  # a section, which came into being for what follows
+        return ""  # Only a section was created, to hold a later change.
     about = _object_of(steps, nodes)
     is_whole = steps[-1][1] == about
     if moved := _OF_MOVES.match(about):
@@ -62,7 +65,7 @@ def _words(change: Change, nodes: Document) -> str:
     if name == "target-role":
         return _ROLES.get(value.lower() or "started", "another role of {}").format(about)
     if name in _SWITCHES:
-        # What is gone is as if it were off, but for what is managed unless that is said.
+        # A deleted attribute takes its default, which is false except for is-managed.
         is_on = is_true(value) if value else name == "is-managed"
         return _SWITCHES[name][0 if is_on else 1].format(about)
     if steps[2][0] == "crm_config":
@@ -72,7 +75,7 @@ def _words(change: Change, nodes: Document) -> str:
 
 
 def _attribute_of(change: Change) -> tuple[Steps, str, str]:
-    """Where something changed, and the attribute with its value, where it is one; both empty else."""
+    """Return the path of a change, and the attribute name and value if it changes one nvpair (otherwise empty)."""
     steps: Steps = list(split_path(change.path))
     if isinstance(change, Create):
         if change.xml.startswith(b"<!--"):
@@ -85,13 +88,13 @@ def _attribute_of(change: Change) -> tuple[Steps, str, str]:
     if isinstance(change, Modify):
         values = dict(change.result) if steps[-1:] and steps[-1][0] == "nvpair" else {}
         return steps, values.get("name", ""), values.get("value", "")
-    # Of what is gone only the id is known, which ends with the name of the attribute.
+    # A deletion includes only the ID, which by convention ends with the attribute name.
     found = _ID_OF_SWITCH.match(steps[-1][1] or "") if steps else None
     return steps, found["name"] if found is not None else "", ""
 
 
 def _object_of(steps: Steps, nodes: Document) -> str:
-    """The name of the innermost object that people know."""
+    """Return the name of the innermost resource, node or other configuration object on a path."""
     named: Iterator[str] = (identity for tag, identity in reversed(steps) if tag in _NAMED and identity)
     found = next(named, steps[3][1] or steps[2][0])
     if steps[2][0] == "nodes":

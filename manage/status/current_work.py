@@ -1,4 +1,4 @@
-"""What a cluster is at, and what it waits for, in sentences."""
+"""Describes the resource operations and fencing actions that are in progress."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _TASKS = {
 
 
 def sentences(status: ClusterStatus, now: int) -> list[str]:
-    """Each operation that takes long, and each fencing that has no outcome; `now` in seconds since the epoch."""
+    """Return a description of each pending operation and fencing action. `now` is in seconds since the epoch."""
     return [*(_operation(each, now) for each in status.under_way), *_fencings(status.fencing, now)]
 
 

@@ -1,4 +1,4 @@
-"""What has failed, how much that counts, and when it is forgotten."""
+"""Lists resource failures with their fail counts and expiry times."""
 
 from __future__ import annotations
 
@@ -13,28 +13,28 @@ _INFINITY = 1_000_000
 
 
 class FailureCount(Struct, frozen=True):
-    """How often a resource failed on a node, and what that leads to. Times are seconds since the epoch."""
+    """The fail count of a resource on one node, and its effects. Times are in seconds since the epoch."""
 
     resource: str
     node: str
     count: int
-    """1000000: so badly that it may not run there."""
+    """The number of failures. 1000000 (INFINITY) bans the resource from the node."""
     limit: int
-    """After so many failures it is kept away from there; 0: never."""
+    """The migration threshold, or 0 if there is none."""
     last: int
-    """0: not known."""
+    """The time of the last failure, or 0 if it is unknown."""
     forgotten: int
-    """When they count no more; 0: not by themselves."""
+    """The time at which the failures expire, or 0 if they never do."""
     failures: tuple[FailureView, ...]
-    """The failed operations that are still known."""
+    """The failed operations that are still in the operation history."""
 
     @property
     def remedy(self) -> Remedy:
-        """What lets them be forgotten at once."""
+        """The advice for clearing the failures."""
         return advise("After fixing the cause, clear the failure", "crm resource cleanup", self.resource)
 
     def line(self, now: int) -> str:
-        """For people."""
+        """Return a one-line description of the fail count and its effects."""
         count = "so badly that it may not run there" if self.count >= _INFINITY else _times(self.count)
         text = f"{self.resource} on {self.node}: failed {count}"
         if self.last:
@@ -52,7 +52,7 @@ class FailureCount(Struct, frozen=True):
 
 
 def failure_counts(status: ClusterStatus, primitives: frozenset[str] | None = None) -> list[FailureCount]:
-    """Each resource with its failures on each node. `primitives`: the ids of those that are asked for; None: all."""
+    """Return the fail count of each resource on each node, limited to the IDs in `primitives` if given."""
     return [
         FailureCount(
             history.resource,
@@ -70,7 +70,10 @@ def failure_counts(status: ClusterStatus, primitives: frozenset[str] | None = No
 
 
 def failure_lines(status: ClusterStatus, now: int, primitives: frozenset[str] | None = None) -> list[str]:
-    """The counts with their operations, then the failed operations that count no more. `primitives`: as above."""
+    """Return the lines of `crm resource failures`, limited to the IDs in `primitives` if given.
+
+    Each fail count is followed by its operations. Failed operations without a fail count come last.
+    """
     counts = failure_counts(status, primitives)
     lines = []
     for each in counts:

@@ -1,4 +1,4 @@
-"""Fencing actions that tell the same story as one: the attempts at a node that failed, until it was fenced."""
+"""Groups repeated failed fencing attempts, so that they are reported once per node and action."""
 
 from __future__ import annotations
 
@@ -6,7 +6,10 @@ from manage.status.model import FencingView
 
 
 class Attempts:
-    """Failed actions of one kind on one node, newest first; `overcome`: the node was fenced after the last of them."""
+    """The failed attempts at one fencing action on one node, newest first.
+
+    `overcome` is true if the node was fenced successfully afterwards.
+    """
 
     __slots__ = ("failed", "overcome")
 
@@ -16,12 +19,12 @@ class Attempts:
 
     @property
     def newest(self) -> FencingView:
-        """What is told of them."""
+        """The most recent failed attempt."""
         return self.failed[0]
 
 
 def failed_attempts(records: list[FencingView]) -> list[Attempts]:
-    """Put together what failed again and again; `records` and the answer are newest first."""
+    """Group the failed fencing records by node and action. Both `records` and the result are sorted newest first."""
     found: dict[tuple[str, str], Attempts] = {}
     fenced: set[str] = set()
     for record in records:

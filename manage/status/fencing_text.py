@@ -10,7 +10,7 @@ from stonith.messages import FencingState
 
 
 def fencing_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """Fencing actions."""
+    """Return the fencing sections of the text status."""
     records = [record for record in status.fencing if options.shows(_section_of(record.state))]
     if options.shows("fencing-succeeded"):
         return [Block("Fencing History", [Item(fencing_line(record)) for record in records])]
@@ -27,7 +27,7 @@ def _section_of(state: FencingState) -> str:
 
 
 def _attempts_line(attempts: Attempts) -> str:
-    """All attempts at a node as one sentence, that of the last one."""
+    """Describe the last failed attempt to fence a node, with the number of attempts."""
     times = len(attempts.failed)
     since = f" ({times} times since '{when(attempts.failed[-1].when)}')" if times > 1 else ""
     overcome = " (a later attempt succeeded)" if attempts.overcome else ""
@@ -35,7 +35,7 @@ def _attempts_line(attempts: Attempts) -> str:
 
 
 def fencing_line(record: FencingView) -> str:
-    """A fencing action as a sentence."""
+    """Describe a fencing action in one line."""
     verb = {"off": "turning off", "on": "turning on"}.get(record.action, record.action)
     origin = f"client={record.client}, origin={record.origin}"
     if not record.state.is_over:

@@ -1,4 +1,4 @@
-"""A cluster's document, brought up to date by patches; the policy engine reads again only what they touched."""
+"""Keeps a CIB up to date with patches, so that the scheduler has to reread only the changed parts."""
 
 from __future__ import annotations
 
@@ -15,38 +15,38 @@ from pengine.unpack import LiveDocument
 
 
 class FollowedDocument:
-    """It may be changed by its own methods alone."""
+    """A CIB and the scheduler state derived from it. Callers must not modify the document directly."""
 
     def __init__(self, data: bytes, zone: tzinfo) -> None:
-        """`zone`: in which dates are meant that name none. Raises cib.errors.CibError."""
+        """Parse a CIB, using `zone` for dates that have no time zone. Raises cib.errors.CibError."""
         self.document = Document.from_bytes(data, "the CIB")
         self._zone = zone
         self._read()
 
     def take(self, patch: Patch) -> None:
-        """Bring it from one version to the next. Raises cib.errors.CibError, and then the document is of no use."""
+        """Apply a patch. Raises cib.errors.CibError, after which the document must be discarded."""
         self._live.take(patch)
 
     def state(self) -> ClusterState:
-        """What the policy engine reads in it. Raises cib.errors.CibError."""
+        """Return the cluster state as the scheduler reads it. Raises cib.errors.CibError."""
         if is_of_pacekeeper(self.document.root) != self._as_run:
             self._live.close()
             self._read()
         return self._live.state()
 
     def decide(self, now: int) -> Cluster:
-        """What the cluster would do at a time; of what is at rest nothing is said. Raises cib.errors.CibError.
+        """Run the scheduler for the time `now`, omitting resources that need no action.
 
-        The first time takes as long as any decision, and those after it only what has changed.
+        The first call is a full scheduler run. Later calls process only the changes. Raises cib.errors.CibError.
         """
         return self._decisions.decide(self.state(), now).cluster
 
     def close(self) -> None:
-        """Let go of it: its parts refer to each other, and would stay in memory for long."""
+        """Break the reference cycles, so that the memory is freed promptly."""
         self._live.close()
 
     def names(self) -> Document:
-        """The names of its nodes, as a document of its own."""
+        """Return a separate document that contains only the nodes section."""
         nodes = self.document.section("nodes")
         content = serialise(nodes) if nodes is not None else b""
         return Document.from_bytes(b"<cib><configuration>" + content + b"</configuration></cib>")

@@ -1,4 +1,4 @@
-"""What only the running cluster knows of its status: the controller's advice and the fencing history."""
+"""Fetches the status information that is not in the CIB: the controller's notices and the fencing history."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from manage.status.model import UNKNOWN, ClusterStatus, FencingView
 
 
 class LiveParts:
-    """The controller's sentences, and its fencing actions, newest first."""
+    """The controller's notices and its fencing history, newest first."""
 
     __slots__ = ("advice", "fencing", "stack", "topics")
 
@@ -25,8 +25,10 @@ class LiveParts:
         self.topics = dict(zip(advice, topics, strict=False))
 
     def complete(self, status: ClusterStatus) -> None:
-        """Add it to what the CIB says. What runs is known even where the CIB has no mark of it: a node that is alone
-        may not have written it yet."""
+        """Add this information to a status that was read from the CIB.
+
+        Also fill in a missing stack name and version, which a lone node may not have written to the CIB yet.
+        """
         status.advice = list(dict.fromkeys([*self.advice, *status.advice]))
         status.topics = status.topics | self.topics
         status.fencing = self.fencing
@@ -39,7 +41,7 @@ class LiveParts:
 
 
 def live_parts(backend: Backend) -> LiveParts | None:
-    """Ask the cluster; None where the backend is a file. Raises BackendError."""
+    """Query the controller, or return None if the backend is a file. Raises BackendError."""
     if not backend.live:
         return None
     client = backend.client()
@@ -52,7 +54,7 @@ def live_parts(backend: Backend) -> LiveParts | None:
 
 
 def fencing_views(records: tuple[FenceRecord, ...]) -> list[FencingView]:
-    """Each record as what the renderers show."""
+    """Convert fencing records to the status model."""
     return [
         FencingView(
             r.target, r.action, r.state, r.origin, r.executed_by, r.client, r.device, r.reason, r.completed_at,

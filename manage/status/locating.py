@@ -1,4 +1,4 @@
-"""`locate`: where a resource runs, in the words of crm_resource."""
+"""Reports where a resource is running, in the format of `crm_resource --locate`."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from manage.status.model import ResourceView
 
 
 def find_views(views: list[ResourceView], name: str) -> list[ResourceView]:
-    """The views of that id, wherever they are in the tree."""
+    """Return all resources with the given ID, at any depth of the resource tree."""
     found: list[ResourceView] = []
     for view in views:
         if name in (view.id, view.full_id):
@@ -27,10 +27,10 @@ def primitive_names(views: list[ResourceView], name: str) -> frozenset[str]:
 
 
 def places_of(data: Document | bytes, name: str) -> list[tuple[str, bool]]:
-    """Node and whether it is promoted there, for every active instance."""
+    """Return (node, is_promoted) for every active instance of a resource."""
     places = []
     for view in find_views(status_about(Document.of(data), [name]).resources, name):
-        # A container is as promoted as what runs inside of it.
+        # A container counts as promoted if the resource inside it is promoted.
         replicas = [(each.container, each.inside or each.container) for each in view.children]
         for primitive, acting in replicas if view.kind == "bundle" else ((each, each) for each in view.primitives()):
             for node in primitive.nodes if primitive is not None else ():
@@ -41,7 +41,7 @@ def places_of(data: Document | bytes, name: str) -> list[tuple[str, bool]]:
 
 
 def location_lines(data: Document | bytes, name: str) -> tuple[list[str], list[str]]:
-    """Lines for standard output (where it runs) and for standard error (that it does not run)."""
+    """Return the lines that `crm_resource --locate` prints to standard output and to standard error."""
     places = places_of(data, name)
     if not places:
         return [], [f"resource {name} is NOT running"]

@@ -1,4 +1,4 @@
-"""What a status shows, typed; every renderer takes it from here."""
+"""The typed model of the cluster status, which all renderers use."""
 
 from __future__ import annotations
 
@@ -12,27 +12,27 @@ from pengine.explain.service_values import Service
 from stonith.messages import FencingState
 
 UNKNOWN = "unknown"
-"""What a status shows where the CIB does not say it."""
+"""The placeholder for a value that is missing from the CIB."""
 
 
 class DcView(Struct):
-    """The DC. `name` empty: there is none."""
+    """The status of the DC. `name` is empty if there is no DC."""
 
     name: str = ""
     id: str = ""
     version: str = ""
     quorate: bool = False
     mixed: bool = False
-    """The nodes that are up do not all have the same feature set."""
+    """Whether the online nodes have different feature sets."""
 
 
 class StatusSummary(Struct):
-    """The head of a status. Times are texts as people read them."""
+    """The summary section of the cluster status."""
 
     stack: str
     coordinator: DcView
     updated: int
-    """When it was computed, in seconds since the epoch."""
+    """When the status was computed, in seconds since the epoch."""
     changed: str
     changed_user: str
     changed_client: str
@@ -49,11 +49,11 @@ class StatusSummary(Struct):
     stop_all: bool
     priority_fencing_delay_ms: int
     state: str = ""
-    """The number of the state that all this is of: the version of the CIB, as `0.12.34`."""
+    """The version of the CIB from which the status was computed, such as `0.12.34`."""
 
 
 class NodeState(StrEnum):
-    """What a node is, as a status says it."""
+    """The state of a node, as crm_mon displays it."""
 
     ONLINE = "online"
     OFFLINE = "OFFLINE"
@@ -70,12 +70,12 @@ class NodeState(StrEnum):
 
     @property
     def is_plain(self) -> bool:
-        """Whether nothing is to be said but that it is there or not: such nodes share a line."""
+        """Whether the state is simply online or offline. The text status lists such nodes on one line."""
         return self in (NodeState.ONLINE, NodeState.OFFLINE)
 
 
 class NodeView(Struct, eq=False):
-    """A node. `kind`: cluster, remote or guest; `host` is where a guest's container runs."""
+    """The status of a node. `kind` is cluster, remote or guest, and `host` is the node that hosts a guest."""
 
     name: str
     id: str
@@ -90,33 +90,33 @@ class NodeView(Struct, eq=False):
     expected_up: bool
     coordinator: bool
     health_colour: str
-    """The worst of its health attributes: green, yellow or red; green where no strategy looks at them."""
+    """The node's worst health attribute: green, yellow or red. Always green if no health strategy is set."""
     feature_set: str
     host: str = ""
     container: str = ""
     running: list[ResourceView] = field(default_factory=list)
     attributes: list[AttributeView] = field(default_factory=list)
     missing: bool = False
-    """It is offline, and has neither left in good order nor was fenced."""
+    """Whether the node is offline without having left cleanly or been fenced."""
     has_history: bool = False
-    """Anything is recorded of its resources. A fencing erases all of that."""
+    """Whether the node has any operation history. Fencing erases the history."""
     absent: str = ""
     """Why the cluster neither connects to this remote node nor fences it."""
     is_new: bool = False
-    """A remote node that has never been reached."""
+    """Whether this is a remote node that has never been connected."""
     is_unwanted: bool = False
-    """Its connection, or what it runs in, is stopped on request."""
+    """Whether the node's connection or container resource has target-role=Stopped."""
     is_connecting: bool = False
     """A member is trying to connect to this remote node, which has not answered yet."""
 
     @property
     def label(self) -> str:
-        """Node, RemoteNode or GuestNode."""
+        """The node type for display: Node, RemoteNode or GuestNode."""
         return {"remote": "RemoteNode", "guest": "GuestNode"}.get(self.kind, "Node")
 
     @property
     def state(self) -> NodeState:
-        """Of all that holds for a node, what matters most."""
+        """The most significant state of the node."""
         if self.unclean:
             if self.online:
                 return NodeState.UNCLEAN_ONLINE
@@ -135,7 +135,7 @@ class NodeView(Struct, eq=False):
 
 
 class AttributeView(Struct):
-    """A node attribute; `expected` for the result of a ping resource (0: no expectation)."""
+    """A node attribute. For a ping resource's attribute, `expected` is the value when all hosts respond."""
 
     name: str
     value: str
@@ -143,10 +143,10 @@ class AttributeView(Struct):
 
 
 class ResourceView(Struct, eq=False):
-    """A primitive, group, clone or bundle, an instance of one, or a bundle's replica.
+    """The status of a primitive, group, clone, bundle, clone instance or bundle replica.
 
-    `id` is what is shown (without an anonymous number). A replica's children are its address, what runs inside, its
-    container and its connection, as far as it has them.
+    `id` is the display name, without the instance number of an anonymous clone. The children of a replica are its IP
+    address, bundled resource, container and connection, where these exist.
     """
 
     kind: str
@@ -154,12 +154,12 @@ class ResourceView(Struct, eq=False):
     full_id: str
     agent: str
     role: str
-    """What is shown: Started, Stopped, Promoted, Unpromoted."""
+    """The displayed role: Started, Stopped, Promoted or Unpromoted."""
     target_role: str
     configured_target_role: str
-    """The target role of the resource itself in force (inherited too), as it was written; empty: none."""
+    """The resource's own or inherited target-role, spelled as in the configuration. Empty if none is set."""
     pending: str
-    """Starting, Stopping, …; empty when nothing is under way."""
+    """The pending state, such as Starting or Stopping. Empty if no such operation is pending."""
     pending_task: str
     orphaned: bool
     blocked: bool
@@ -168,48 +168,51 @@ class ResourceView(Struct, eq=False):
     failed: bool
     failure_ignored: bool
     promotable: bool
-    """Its top resource is a promotable clone."""
+    """Whether the top-level parent is a promotable clone."""
     unique: bool
     description: str
     nodes: list[NodeView] = field(default_factory=list)
     pending_node: NodeView | None = None
-    """Where the operation is under way."""
+    """The node on which the pending operation runs."""
     lock_node: str = ""
     probe_failures: dict[str, str] = field(default_factory=dict)
-    """Node name to the text of a failed probe's result."""
+    """The result text of each failed probe, by node name."""
     children: list[ResourceView] = field(default_factory=list)
     possible_nodes: list[NodeView] = field(default_factory=list)
-    """For a clone: the nodes in its table, by name."""
+    """For a clone: the nodes that the scheduler considers for its instances, sorted by name."""
     banned_nodes: list[str] = field(default_factory=list)
     """For a clone: the nodes that a location constraint forbids by name."""
     image: str = ""
     """For a bundle: the image of its containers; for a replica: its address."""
     launcher: str = ""
-    """For a bundle: what starts its containers (docker, podman)."""
+    """For a bundle: the container runtime (docker or podman)."""
     is_hidden: bool = False
-    """An access list hides what it does."""
+    """Whether an ACL hides the resource's state."""
     internal: bool = False
-    """Made by the cluster, not configured: connections of guests."""
+    """Whether the cluster created the resource implicitly, as it does for a guest node's connection."""
     not_run: str = ""
-    """Why nothing is ever done with it: Pacekeeper has no runner for its kind."""
+    """For a resource of a kind that Pacekeeper cannot run, the explanation. Otherwise empty."""
 
     container: ResourceView | None = None
     inside: ResourceView | None = None
     connection: ResourceView | None = None
-    """Of a replica: its parts."""
+    """The components of a bundle replica."""
 
     @property
     def disabled(self) -> bool:
-        """True where the target role is Stopped."""
+        """Whether the target role is Stopped."""
         return self.configured_target_role.lower() == "stopped"
 
     @property
     def may_not_be_promoted(self) -> bool:
-        """True where it could be, but for its target role."""
+        """Whether the resource is promotable but its target role forbids promotion."""
         return self.promotable and self.configured_target_role.lower() in ("unpromoted", "slave")
 
     def is_active(self, everything: bool) -> bool:
-        """Active on a node that is up (or is unclean): all members, or any."""
+        """Return whether the resource is active on an online or unclean node.
+
+        If `everything` is true, all children must be active. Otherwise one is enough.
+        """
         if self.children:
             states = [child.is_active(everything) for child in self.children]
             return all(states) if everything else any(states)
@@ -218,26 +221,26 @@ class ResourceView(Struct, eq=False):
         )
 
     def primitives(self) -> list[ResourceView]:
-        """All primitives of it."""
+        """Return all primitives in this resource, or the resource itself if it is a primitive."""
         if self.kind == "primitive":
             return [self]
         return [inner for child in self.children for inner in child.primitives()]
 
     def running_on(self) -> list[NodeView]:
-        """All nodes where any part of it is."""
+        """Return the nodes on which any part of the resource is active."""
         found: list[NodeView] = []
         for primitive in self.primitives():
             found += [node for node in primitive.nodes if node not in found]
         return found
 
     def places(self) -> list[NodeView]:
-        """The same as constraints mean it: a bundle is on the hosts of its containers."""
+        """Return the resource's nodes as constraints see them. A bundle is located on the hosts of its containers."""
         own = {each.connection.id for each in self.children if each.connection is not None}
         return [node for node in self.running_on() if node.name not in own]
 
 
 class OperationView(Struct):
-    """One operation of the history. Durations are in milliseconds, `last_change` in seconds since the epoch."""
+    """An entry in the operation history. `last_change` is in seconds since the epoch."""
 
     call: str
     task: str
@@ -251,12 +254,12 @@ class OperationView(Struct):
 
     @property
     def is_done(self) -> bool:
-        """Whether its agent ended by itself, so that `rc` is its word."""
+        """Whether the agent exited by itself, so that `rc` is its exit code."""
         return self.status == status_text(0)
 
 
 class HistoryView(Struct):
-    """What a node's history has of one resource."""
+    """The operation history and fail count of one resource on one node."""
 
     resource: str
     orphaned: bool
@@ -265,7 +268,7 @@ class HistoryView(Struct):
     last_failure: int
     operations: list[OperationView] = field(default_factory=list)
     timeout_ms: int = 0
-    """After so much time a failure is forgotten (0: never)."""
+    """The resource's failure-timeout, or 0 if failures never expire."""
 
 
 class FailureView(Struct):
@@ -290,7 +293,7 @@ class FailureView(Struct):
 
 
 class BanView(Struct):
-    """A constraint that keeps a resource from a node."""
+    """A location constraint with a negative score for a node."""
 
     id: str
     resource: str
@@ -300,7 +303,7 @@ class BanView(Struct):
 
 
 class TicketView(Struct):
-    """A ticket."""
+    """The state of a ticket at this site."""
 
     id: str
     granted: bool
@@ -309,7 +312,7 @@ class TicketView(Struct):
 
 
 class FencingView(Struct):
-    """A fencing action of the cluster's history; `when` in seconds since the epoch."""
+    """An entry in the fencing history. `when` is the completion time in seconds since the epoch."""
 
     target: str
     action: str
@@ -321,18 +324,18 @@ class FencingView(Struct):
     reason: str
     when: int
     asked: int = 0
-    """0: not known."""
+    """When the action was requested, or 0 if that is unknown."""
     why: str = ""
-    """Why the cluster wanted it; empty: a person did, or it is not known."""
+    """The cluster's reason for the fencing. Empty if a user requested it or the reason is unknown."""
 
     @property
     def has_fenced(self) -> bool:
-        """Whether a node went down by it."""
+        """Whether the action successfully rebooted or powered off the node."""
         return self.state.has_fenced(self.action)
 
 
 class UnderWayView(Struct):
-    """An operation without a result; `since` in seconds since the epoch (0: not known)."""
+    """A pending operation. `since` is its start time in seconds since the epoch, or 0 if that is unknown."""
 
     node: str
     resource: str
@@ -340,13 +343,13 @@ class UnderWayView(Struct):
     interval_ms: int
     since: int
     limit_ms: int
-    """How long it may take."""
+    """The operation's timeout plus its start delay."""
     other_node: str = ""
-    """Of a migration."""
+    """For a live migration, the node at the other end."""
 
 
 class ClusterStatus(Struct):
-    """All of it."""
+    """The complete status of a cluster."""
 
     summary: StatusSummary
     nodes: list[NodeView]
@@ -358,13 +361,13 @@ class ClusterStatus(Struct):
     tags: dict[str, tuple[str, ...]]
     under_way: list[UnderWayView] = field(default_factory=list)
     activity: list[str] = field(default_factory=list)
-    """What a running cluster is at, and what it waits for, in sentences."""
+    """Descriptions of the operations and fencing actions that are in progress."""
     fencing: list[FencingView] = field(default_factory=list)
     is_known: bool = True
-    """False: the cluster has no DC yet, and so nobody has written what runs where."""
+    """False if the cluster has no DC yet, so that the resource states have not been recorded."""
     advice: list[str] = field(default_factory=list)
-    """Sentences from the controller and the policy engine: risks, and what is waited for."""
+    """Notices from the controller and the scheduler about risks and about conditions that delay actions."""
     topics: Notices = field(default_factory=dict)
     """The topics of `advice`. A DC of an older version sends none."""
     services: list[Service] = field(default_factory=list)
-    """Empty where nobody has asked for them (`manage.status.served`)."""
+    """The state of each service. Empty unless requested (see `manage.status.served`)."""

@@ -1,4 +1,4 @@
-"""What a change of the cluster tells people at once, before anybody has read the whole status again."""
+"""Extracts events from a CIB patch, so that they can be shown before the full status has been recomputed."""
 
 from __future__ import annotations
 
@@ -16,30 +16,30 @@ from manage.status.finding import RISK, WELL, WRONG
 from manage.status.result_words import rc_text, status_text
 
 _BY_ITSELF = frozenset({"", "crmd", "attrd"})
-"""Clients that nobody has called."""
+"""The client names under which the cluster itself changes the CIB."""
 _DONE = 0
 _SHOWN_MAX = 3
 
 
 class News(Struct, frozen=True):
-    """One sentence. `at` in seconds since the epoch."""
+    """A one-line description of a cluster event. `at` is in seconds since the epoch."""
 
     at: int
     text: str
     level: str
-    """wrong, risk (somebody has changed something, or a node has left) or well."""
+    """The severity: `wrong`, `risk` (a configuration change, or a node that left) or `well`."""
     user: str = ""
-    """Who did it; empty: nobody."""
+    """The user who made the change, if any."""
     resource: str = ""
     node: str = ""
 
 
 def news(patch: Patch, nodes: Document, at: int) -> list[News]:
-    """What a patch has to tell. `nodes`: a document that has the names of the nodes, if nothing else."""
+    """Return the events in a patch. `nodes` is used only to look up node names."""
     found = dict.fromkeys(_of_people(patch, nodes, at))
     for change in classify(patch, nodes):
         if isinstance(change, OperationRecorded) and change.has_failed and not change.is_probe:
-            found[_failure(change, at)] = None  # it is recorded twice, and told once
+            found[_failure(change, at)] = None  # The CIB records a failure twice; report it once.
         elif isinstance(change, NodeStateChanged):
             found.update(dict.fromkeys(_of_node(change, at)))
     return list(found)
@@ -63,12 +63,12 @@ def _of_node(change: NodeStateChanged, at: int) -> Iterator[News]:
 
 
 def _is_there(value: str) -> bool:
-    """A flag, or since when, in seconds since the epoch."""
+    """Interpret `in_ccm`, which is either a boolean or the time at which the node became a member."""
     return int(value) > 0 if is_number(value) else is_true(value)
 
 
 def _of_people(patch: Patch, nodes: Document, at: int) -> Iterator[News]:
-    """What somebody has changed in the configuration."""
+    """Yield an event if the patch contains configuration changes that a user made."""
     attributes = [each.result for each in patch.changes if isinstance(each, Modify) and each.path == "/cib"]
     of_root = dict(attributes[-1]) if attributes else {}
     user = of_root.get("update-user", "")

@@ -12,7 +12,7 @@ from manage.status.resource_text import brief_items, resource_line
 
 
 def node_name(node: NodeView, detail: bool) -> str:
-    """A node's name; with detail its host and id."""
+    """Return a node's display name. With `detail`, include its ID or, for a guest node, its host."""
     name = node.name
     if detail and node.kind == "guest":
         name += f"@{node.host}"
@@ -30,7 +30,7 @@ def _node_line(node: NodeView, options: ShowOptions) -> str:
 
 
 def node_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """The list of nodes, with what runs on each where that is asked for."""
+    """Return the node list section, with each node's resources if `options.by_node` is set."""
     if not options.shows("nodes"):
         return []
     nodes = [node for node in status.nodes if shown_node(options, node)]
@@ -71,7 +71,7 @@ def _node_with_resources(node: NodeView, options: ShowOptions) -> Item | None:
 
 
 def attribute_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """Attributes of nodes."""
+    """Return the node attributes section."""
     if not options.shows("attributes"):
         return []
     items = []

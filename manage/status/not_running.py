@@ -1,4 +1,4 @@
-"""Resources that should run and do not, put together by what keeps them from it."""
+"""Finds the resources that should be running but are not, and groups them by cause."""
 
 from __future__ import annotations
 
@@ -17,32 +17,32 @@ _SHOWN_MAX = 5
 
 
 class Idle(Struct, frozen=True):
-    """Resources that one cause keeps from running, the one that has it first."""
+    """Resources that cannot run for the same reason. The directly affected resource comes first in `names`."""
 
     names: tuple[str, ...]
     text: str
     remedy: Remedy | None
     kind: str = ""
-    """Of the reason (`pengine.explain.values.Reason`), or PLANNED."""
+    """The kind of the reason (see `pengine.explain.values.Reason`), or PLANNED."""
     last: int = 0
-    """When it failed for the last time, in seconds since the epoch; 0: that is not why."""
+    """The time of the last failure in seconds since the epoch, or 0 if the cause is not a failure."""
     summary: str = ""
     cause: str = ""
-    """`text` consists of these two."""
+    """The reason. `text` combines `summary` and `cause`."""
 
     @property
     def for_quorum(self) -> bool:
-        """Whether there are too few votes."""
+        """Whether the cause is the loss of quorum."""
         return self.kind in ("no-quorum", "quorum-freeze")
 
 
 def names_to_explain(status: ClusterStatus) -> list[str]:
-    """The resources that run nowhere, or are blocked, although they should run."""
+    """Return the IDs of the resources that are blocked, or are stopped although they should be running."""
     return list(dict.fromkeys(name for resource in status.resources for name, _ in _standing(resource)))
 
 
 def idle_resources(status: ClusterStatus, why: Mapping[str, Standstill]) -> list[Idle]:
-    """One entry for each cause. `why`: of each of `names_to_explain`, as far as it is known."""
+    """Group the stopped and blocked resources by root cause. `why` holds the known reason for each resource."""
     blocked = dict(pair for resource in status.resources for pair in _standing(resource))
     groups: dict[tuple[str, str], list[str]] = {}
     for name in blocked:
@@ -54,7 +54,7 @@ def idle_resources(status: ClusterStatus, why: Mapping[str, Standstill]) -> list
 
 
 _OF_ALL = frozenset({"no-quorum", "quorum-freeze", "no-fence-device", "stop-all", "maintenance-mode"})
-"""Kinds of reasons that hold for the cluster as a whole."""
+"""The kinds of reason that apply to the whole cluster."""
 
 
 def _idle(
@@ -110,18 +110,18 @@ def _newest_failure_within(status: ClusterStatus, resource: str) -> FailureView 
 
 
 def newest_failure(status: ClusterStatus, resource: str, node: str = "") -> FailureView | None:
-    """The last operation of a resource that failed, on one node or anywhere."""
+    """Return the most recent failed operation of a resource, on `node` if given."""
     mine = [each for each in status.failures if each.resource == resource and node in ("", each.node)]
     return max(mine, key=lambda each: each.last_change or 0, default=None)
 
 
 def ended(failure: FailureView) -> str:
-    """What is known of the cause: the agent's own words, else the meaning of its code."""
+    """Return the agent's exit reason for a failure, or else a description of its exit code or status."""
     return failure.reason or (failure.rc_text if failure.status_code == 0 else failure.status)
 
 
 def _root(name: str, why: Mapping[str, Standstill]) -> str:
-    """What a resource waits for in the end."""
+    """Return the resource at the end of the dependency chain that `name` is waiting for."""
     seen = {name}
     while name in why and why[name].behind and why[name].behind not in seen:
         name = why[name].behind
@@ -130,11 +130,11 @@ def _root(name: str, why: Mapping[str, Standstill]) -> str:
 
 
 def _standing(resource: ResourceView) -> Iterator[tuple[str, bool]]:
-    """Names, and whether each is blocked."""
+    """Yield (ID, is_blocked) for each part of a resource that is blocked or unexpectedly stopped."""
     if _is_not_run(resource):
-        return  # that is told by the configuration's check
+        return  # The configuration check reports this case.
     if resource.disabled:
-        # What could not be stopped is in nobody's way, and runs on.
+        # A disabled resource is a problem only if it is blocked, because it may still be running.
         yield from ((primitive.id, True) for primitive in resource.primitives() if primitive.blocked)
         return
     if resource.kind in ("clone", "bundle"):
@@ -155,6 +155,6 @@ def _is_not_run(resource: ResourceView) -> bool:
 
 
 def listed(names: list[str]) -> str:
-    """Names in a sentence: not all where there are many."""
+    """Join names as `a, b and c`, abbreviating a long list."""
     shown = names if len(names) <= _SHOWN_MAX + 1 else [*names[:_SHOWN_MAX], f"{len(names) - _SHOWN_MAX} more"]
     return shown[0] if len(shown) == 1 else f"{', '.join(shown[:-1])} and {shown[-1]}"

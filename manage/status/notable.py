@@ -1,4 +1,4 @@
-"""Which histories of resources have something to tell: the others only say that what should run does."""
+"""Selects the operation histories worth displaying, so that a quick status can skip all others."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from cib.values.scalars import leading_integer
 from pengine.run.working import Cluster
 
 _UNDER_WAY = "-1"
-"""The status of an operation that has not ended."""
+"""The op-status of a pending operation."""
 
 
 def notable_histories(root: Element, cluster: Cluster, newest: int) -> set[tuple[str, str]]:
-    """Ids of nodes and resources where something failed, is under way, or is one of the newest operations.
+    """Return (node ID, resource ID) for each history with a failed, pending or recent operation.
 
-    A monitor that only found that all is well is none of those.
+    The last `newest` operations count as recent. Successful monitors are ignored.
     """
     found = {(failure.node.id, failure.resource_id) for failure in cluster.failed_operations}
     counted = {
@@ -25,7 +25,7 @@ def notable_histories(root: Element, cluster: Cluster, newest: int) -> set[tuple
     }  # fmt: skip
     done: list[tuple[int, str, str]] = []
     online = {node.id for node in cluster.nodes if node.online}
-    # On most nodes a resource was only looked for. What the policy engine has read tells that sooner than the elements.
+    # On most nodes a resource was only probed. The scheduler's state shows that faster than the XML does.
     idle = {
         each.id or "": {history.id for history in each.resources if history.not_running}
         for each in cluster.state.node_status

@@ -1,4 +1,4 @@
-"""What was done with resources, and what failed, as text in the layout of crm_mon."""
+"""Renders the operation history and the failed operations as text, in the layout of crm_mon."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from manage.status.options import ShowOptions, shown_history, shown_node
 
 
 def history_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """The history of operations, or of failures only."""
+    """Return the Operations section, or the Migration Summary if only fail counts are requested."""
     operations = options.shows("operations")
     if not operations and not options.shows("failcounts"):
         return []
@@ -69,7 +69,7 @@ def _operation_line(operation: OperationView, options: ShowOptions) -> str:
 
 
 def failure_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """Failed operations."""
+    """Return the Failed Resource Actions section."""
     if not options.shows("failures"):
         return []
     line: Callable[[FailureView], str] = failure_detail if options.detail else failure_line
@@ -84,7 +84,7 @@ def failure_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
 
 
 def failure_line(failure: FailureView) -> str:
-    """A failed operation as a sentence."""
+    """Describe a failed operation in one line."""
     interval = f"{readable_interval(failure.interval_ms)}-interval " if failure.interval_ms else ""
     task = "probe" if failure.task == "monitor" and not failure.interval_ms else failure.task
     text = f"{failure.resource} {interval}{task} on {failure.node}"
@@ -102,7 +102,7 @@ def failure_line(failure: FailureView) -> str:
 
 
 def failure_detail(failure: FailureView) -> str:
-    """A failed operation with everything that is known of it."""
+    """Describe a failed operation in the detailed format of crm_mon."""
     reason = f", exitreason='{failure.reason}'" if failure.reason else ""
     changed = f", last-rc-change='{when(failure.last_change)}'" if failure.last_change else ""
     times = f", queued={failure.queue_ms or 0}ms, exec={failure.exec_ms or 0}ms" if failure.last_change else ""

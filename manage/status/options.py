@@ -1,4 +1,4 @@
-"""What of a status is shown, and how; made from the options of crm_mon."""
+"""The display options and filters for a status, which correspond to the options of crm_mon."""
 
 from __future__ import annotations
 
@@ -21,11 +21,15 @@ GROUPS = {
     ),
 }  # fmt: skip
 ALWAYS_KNOWN = (*SECTIONS, "advice", "activity", "services", "unserved")
-"""The last ones are ours: notes, what is under way, all services, and those that are not served or on their way."""
+"""All section names.
+
+The last four are Pacekeeper's own: notices, pending actions, all services, and the services that are down or changing
+state.
+"""
 
 
 class ShowOptions(Struct):
-    """The choice of sections and of detail."""
+    """The sections, filters and level of detail with which a status is rendered."""
 
     sections: set[str] = field(default_factory=lambda: set(GROUPS["default"]))
     inactive: bool = False
@@ -35,23 +39,23 @@ class ShowOptions(Struct):
     description: bool = False
     timing: bool = False
     pending: bool = True
-    """What is under way stands in the place of a resource's role."""
+    """Whether to show a pending state, such as Starting, instead of the resource's role."""
     headers: bool = True
     ban_prefix: str = ""
     only_nodes: tuple[str, ...] | None = None
     only_resources: tuple[str, ...] | None = None
     parts: frozenset[str] = frozenset()
-    """All primitives of the named resources: whose histories are shown."""
+    """The primitives inside `only_resources`. Only their operation histories are shown."""
     options_named: bool = False
-    """The cluster's options were asked for by name: only then the text has them."""
+    """Whether the `options` section was requested by name. The text output omits it otherwise."""
 
     def shows(self, section: str) -> bool:
-        """Whether the section is wanted."""
+        """Return whether a section is included in the output."""
         return section in self.sections
 
 
 def nodes_named(status: ClusterStatus, name: str) -> tuple[str, ...]:
-    """The nodes that a name means: itself, or the members of a tag. Empty where there is none."""
+    """Resolve a node name or a tag to node names. Return an empty tuple if nothing matches."""
     names = {node.name for node in status.nodes}
     if name in names:
         return (name,)
@@ -62,7 +66,7 @@ def nodes_named(status: ClusterStatus, name: str) -> tuple[str, ...]:
 
 
 def resources_named(status: ClusterStatus, name: str) -> tuple[str, ...]:
-    """The resources that a name means: itself, or the members of a tag. Empty where there is none."""
+    """Resolve a resource ID or a tag to resource IDs. Return an empty tuple if nothing matches."""
     known: set[str] = set()
     for resource in status.resources:
         known |= _names(resource)
@@ -79,12 +83,12 @@ def _names(resource: ResourceView) -> set[str]:
 
 
 def shown_node(options: ShowOptions, node: NodeView) -> bool:
-    """Whether the filter lets a node through."""
+    """Return whether a node passes the node filter."""
     return options.only_nodes is None or node.name in options.only_nodes
 
 
 def shown_resource(options: ShowOptions, resource: ResourceView, parent_shown: bool = False) -> bool:
-    """Whether the filter lets a resource through: it, a part of it, or what contains it is named."""
+    """Return whether the resource filter selects a resource, one of its children or its parent."""
     if options.only_resources is None or parent_shown:
         return True
     if resource.id in options.only_resources or resource.full_id in options.only_resources:
@@ -93,7 +97,7 @@ def shown_resource(options: ShowOptions, resource: ResourceView, parent_shown: b
 
 
 def parts_of(status: ClusterStatus, names: tuple[str, ...]) -> frozenset[str]:
-    """The primitives of the named resources, wherever these are in the tree; of a bundle's part: all of the bundle."""
+    """Return the IDs of the primitives in the named resources. Naming any part of a bundle selects the whole bundle."""
     found: set[str] = set()
     pending = list(status.resources)
     while pending:
@@ -109,10 +113,10 @@ def parts_of(status: ClusterStatus, names: tuple[str, ...]) -> frozenset[str]:
 
 
 def shown_history(options: ShowOptions, resource: str) -> bool:
-    """Whether the filter lets the history of a primitive through."""
+    """Return whether the operation history of a primitive passes the resource filter."""
     return options.only_resources is None or resource in options.parts
 
 
 def named_itself(options: ShowOptions, resource: ResourceView) -> bool:
-    """Whether the filter names this very resource."""
+    """Return whether the resource filter is unset or names this resource directly."""
     return options.only_resources is None or bool({resource.id, resource.full_id} & set(options.only_resources))

@@ -1,4 +1,4 @@
-"""A status as JSON, and as a page of HTML."""
+"""Renders the cluster status as JSON or as an HTML page."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from manage.status.text import render_text
 
 
 def render_json(status: ClusterStatus, options: ShowOptions) -> str:
-    """The status as one JSON object; keys are the fields of the model."""
+    """Render the status as a JSON object whose keys are the field names of the model."""
     body: dict[str, object] = {"summary": plain(status.summary)}
     only = options.only_nodes
     if options.shows("nodes"):
@@ -70,7 +70,7 @@ def _resource(resource: ResourceView) -> dict[str, object]:
 
 
 class HtmlOptions(Struct, frozen=True):
-    """How the page is made up. `stylesheet` is the address of a style sheet that is added to our own."""
+    """Options for the HTML page. `stylesheet` is the URL of an additional style sheet."""
 
     title: str = "Cluster Status"
     stylesheet: str = ""
@@ -96,7 +96,7 @@ _PAGE = """<!DOCTYPE html>
 
 
 def render_html(status: ClusterStatus, options: ShowOptions, page: HtmlOptions | None = None) -> str:
-    """A page with the same parts as the text."""
+    """Render the status as an HTML page with the same sections as the text output."""
     chosen = page or HtmlOptions()
     out: list[str] = []
     depth = 0

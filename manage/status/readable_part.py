@@ -1,4 +1,4 @@
-"""A document of which access lists hide a part: what is hidden is not missing."""
+"""Adjusts the status of a CIB that was filtered by ACLs, so that hidden objects are not reported as missing."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ HIDDEN = "your access list hides its state"
 
 
 def completed(xml: bytes, state: ClusterState) -> bytes:
-    """With quorum, DC and members where they are hidden: the controller tells them to everybody. Raises CibError."""
+    """Fill in the quorum, DC and membership of a filtered CIB from the controller's public state. Raises CibError."""
     root = parse_xml(xml)
     status = root.find("status")
     status = add_element(root, "status") if status is None else status
@@ -34,7 +34,7 @@ def completed(xml: bytes, state: ClusterState) -> bytes:
 
 
 def without_guesses(status: ClusterStatus, root: Element) -> None:
-    """Take out what only follows from that something is not in the document `root`."""
+    """Remove from `status` all conclusions that rest only on data being absent from the filtered CIB `root`."""
     recorded = {each.get("id", "").partition(":")[0] for each in root.iterfind("status//lrm_resource[lrm_rsc_op]")}
     status.resources = [each for each in status.resources if not each.orphaned]
     for view in (each for top in status.resources for each in top.primitives()):
@@ -46,7 +46,7 @@ def without_guesses(status: ClusterStatus, root: Element) -> None:
 
 
 def _as_far_as_seen(service: Service, recorded: set[str]) -> Service:
-    """What the cluster does about one that does not run depends on all the rest."""
+    """Return a service without its recovery plan, which cannot be predicted from a filtered CIB."""
     if service.is_served or service.state in ("off", "unknown"):
         return service
     plain = replace(service, targets=(), awaited=(), connecting=())

@@ -1,4 +1,4 @@
-"""Computes a status from a CIB: the policy engine reads it, this turns its working data into views."""
+"""Builds the status model from the scheduler's interpretation of a CIB."""
 
 from __future__ import annotations
 
@@ -65,20 +65,20 @@ _PENDING_STATES = {
     "promote": "Promoting",
     "demote": "Demoting",
 }
-"""What a resource is doing, by the operation that has no result yet."""
+"""The state to display for each kind of pending operation."""
 _PINGING = ("ping", "pingd")
 _HIDDEN_ATTRIBUTES = ("fail-count-", "last-failure-", "shutdown", "terminate", "standby", "#")
 
 
 class StatusReader:
-    """One reading: keeps the views by the engine's own objects while it runs."""
+    """Converts the scheduler's objects to a `ClusterStatus`. Each instance is used once."""
 
     def __init__(
         self, root: Element, cluster: Cluster, now: int, told: Collection[tuple[str, str]] | None = None
     ) -> None:
-        """`cluster` is what the policy engine reads in the `cib` element `root`.
+        """Prepare to read `cluster`, which is the scheduler's interpretation of the `cib` element `root`.
 
-        `told`: ids of nodes and resources whose histories are wanted; then bans are left out, too. None: everything.
+        If `told` is given, only the histories of those (node ID, resource ID) pairs are read, and bans are omitted.
         """
         self._now = now
         self._root = root
@@ -89,12 +89,12 @@ class StatusReader:
         self._under_way: list[UnderWayView] = []
         self._told = told
         self._error_lines: dict[tuple[str, str], tuple[str, ...]] = {}
-        """By node id and `CALL:TIME` of the failed operation."""
+        """The error output of failed operations, by node ID and `CALL:TIME`."""
         self._times = self._operation_times()
         self._descriptions = self._read_descriptions()
 
     def read(self) -> ClusterStatus:
-        """The whole status."""
+        """Return the cluster status."""
         cluster = self._cluster
         for definition in self._state.constraints if self._told is None else ():
             if isinstance(definition, LocationDefinition):
@@ -158,7 +158,7 @@ class StatusReader:
         return dict(evaluate(self._state.options, self._cluster.context))
 
     def _count(self, resource: Resource, counts: list[int]) -> None:
-        """Instances, disabled and blocked ones; orphans that are not active do not count."""
+        """Add a resource to the `counts` of all, disabled and blocked instances. Inactive orphans are skipped."""
         if resource.children:
             for child in resource.children:
                 self._count(child, counts)
@@ -173,7 +173,7 @@ class StatusReader:
     def _read_nodes(self) -> None:
         cluster = self._cluster
         dc = find_node(cluster, self._state.attributes.get("dc-uuid"), None)
-        # Our members don't write it: every version has the same one. Pacemaker's do from 3.15.1 on.
+        # Pacekeeper does not write #feature-set, since all its versions share one. Pacemaker writes it from 3.15.1 on.
         feature_set = FEATURE_SET if is_of_pacekeeper(self._root) else "<3.15.1"
         recorded = {each.id for each in self._state.node_status if each.resources}
         for node in cluster.nodes:
@@ -224,7 +224,7 @@ class StatusReader:
         return [AttributeView(name, node.attributes[name], self._expected(pinging, name)) for name in shown]
 
     def _expected(self, pinging: list[Resource], name: str) -> int | None:
-        """For an attribute that a ping resource keeps: the value when every host answers."""
+        """Return the value of a ping resource's attribute when all hosts respond, or None for other attributes."""
         for resource in pinging:
             found = self._ping_expectation(resource, name)
             if found is not None:
@@ -295,7 +295,7 @@ class StatusReader:
 
     @cached_property
     def _banned_by_name(self) -> dict[str, list[str]]:
-        """By resource, the nodes that a location constraint without a rule or a role forbids."""
+        """For each resource, the nodes from which a location constraint without a rule or role bans it."""
         found: dict[str, list[str]] = {}
         for each in self._state.constraints:
             if not isinstance(each, LocationDefinition) or each.role:
@@ -323,7 +323,7 @@ class StatusReader:
         names = (resource.id, resource.history_id, _without_number(resource.id))
         for failure in self._cluster.failed_operations:
             entry = failure.entry
-            # Instances of an anonymous clone are interchangeable: what one found out holds for the others.
+            # The instances of an anonymous clone are interchangeable, so one probe result applies to all.
             known_as = failure.resource_id if resource.settings.unique else _without_number(failure.resource_id)
             if _cannot_run_there(entry) and known_as in names:
                 found.setdefault(failure.node.name, rc_text(entry.rc if entry.rc is not None else 193))
@@ -340,7 +340,10 @@ class StatusReader:
     # --- history
 
     def _operation_times(self) -> dict[tuple[str, str, str], tuple[int | None, int | None, str]]:
-        """By node id, resource and entry id: execution time, queue time, operation key. Collects error lines too."""
+        """Map (node ID, resource ID, entry ID) to execution time, queue time and operation key.
+
+        Also collect the error output of the operations.
+        """
         found: dict[tuple[str, str, str], tuple[int | None, int | None, str]] = {}
         told = None if self._told is None else {node for node, _ in self._told}
         for state in self._root.iter("node_state"):
@@ -400,7 +403,7 @@ class StatusReader:
     ) -> UnderWayView:
         configured = find_action_operation(resource, entry.key, entry.task, entry.interval_ms)
         settings = operation_meta(self._cluster, resource, entry.task, entry.interval_ms, configured, node)
-        # What names a source and no target is an early stop or probe: no migration is known to be under way.
+        # An entry with a source but no target is an early stop or probe, not a known migration.
         other = entry.migrate_target if entry.task == "migrate_to" else entry.migrate_target and entry.migrate_source
         limit_ms = sum(leading_integer(settings.get(name)) or 0 for name in ("timeout", "start-delay"))
         since = entry.last_change or 0
@@ -408,7 +411,10 @@ class StatusReader:
 
     @cached_property
     def _by_any_name(self) -> dict[str, Resource]:
-        """Primitives by all their names, the first of those that share one: a clone's history names no instance."""
+        """Map every name of a primitive to the first primitive with that name.
+
+        The history of an anonymous clone has no instance number, so it is looked up by its base name.
+        """
         found: dict[str, Resource] = {}
         for resource in self._all_resources():
             if not resource.children:
@@ -471,10 +477,10 @@ class StatusReader:
             )
         return found
 
-    # --- the rest
+    # --- bans and tickets
 
     def _bans(self) -> list[BanView]:
-        """Newest constraint first; one with a rule goes by the rule's id, as people see it in Pacemaker."""
+        """Return the bans, newest first. As in Pacemaker, a constraint with a rule is shown under the rule's ID."""
         rules = {
             definition.id: definition.rule.id
             for definition in self._state.constraints
@@ -501,7 +507,10 @@ class StatusReader:
 
 
 def _cannot_run_there(entry: HistoryEntry) -> bool:
-    """Whether a probe only found that its agent cannot run on the node: shown at the resource, not as a failure."""
+    """Return whether a probe found that the agent cannot run on the node.
+
+    Such a result is shown next to the resource instead of in the list of failures.
+    """
     is_probe = entry.task == "monitor" and entry.interval_ms == 0
     return is_probe and (entry.rc in (_INVALID_PARAMETER, _NOT_INSTALLED) or entry.status == _STATUS_NOT_INSTALLED)
 
@@ -517,7 +526,7 @@ def _is_unwanted(node: Node) -> bool:
 
 
 def _target_role(resource: Resource) -> str:
-    """The target role that counts for the resource, its parents' included."""
+    """Return the resource's own target-role, or the one that it inherits from a parent."""
     current: Resource | None = resource
     while current is not None:
         value = current.meta.get("target-role", "")
@@ -533,7 +542,7 @@ def _without_number(identifier: str) -> str:
 
 
 def _failures_of(resource: Resource, node: Node) -> tuple[int, int]:
-    """Failures of a resource on a node and the time of the last, by the attributes `fail-count-ID#OPERATION`."""
+    """Return the total fail count of a resource on a node, and the time of the last failure."""
     names = {resource.history_id or resource.id}
     if not resource.settings.unique:
         names = {_without_number(name) for name in names}
@@ -548,7 +557,7 @@ def _failures_of(resource: Resource, node: Node) -> tuple[int, int]:
 
 
 def _split_key(key: str, resource: str, task: str, interval: int) -> tuple[str, str, int]:
-    """Resource, task and interval of an operation key such as `db_monitor_10000`."""
+    """Split an operation key such as `db_monitor_10000` into resource, task and interval."""
     head, _, number = key.rpartition("_")
     for known in ("migrate_from", "migrate_to", task):
         if head.endswith(f"_{known}") and is_number(number):
@@ -567,9 +576,10 @@ def _took(text: str) -> int | None:
 
 
 def read_status(data: Document | bytes, now: int | None = None, source: str = "the CIB") -> ClusterStatus:
-    """The status that a document describes. Raises cib.errors.CibError.
+    """Compute the cluster status from a CIB.
 
-    That of a Pacekeeper cluster, or a copy of it, is read as that cluster does: what nothing runs there is left alone.
+    If Pacekeeper wrote the CIB, resources that Pacekeeper cannot run are shown as unmanaged, as in the live cluster.
+    Raises cib.errors.CibError.
     """
     at = int(time.time()) if now is None else now
     document = Document.of(data, source)
@@ -577,32 +587,32 @@ def read_status(data: Document | bytes, now: int | None = None, source: str = "t
 
 
 def status_of(document: Document, now: int, *, as_run: bool = False) -> ClusterStatus:
-    """The status that a document describes at a time (seconds since the epoch). Raises cib.errors.CibError.
+    """Compute the cluster status at the time `now`, in seconds since the epoch.
 
-    For `as_run` see `pengine.document.state.ClusterState`.
+    For `as_run`, see `pengine.document.state.ClusterState`. Raises cib.errors.CibError.
     """
     return status_in(document, unpack(document, zone_here(), as_run=as_run), now)
 
 
 def status_in(document: Document, state: ClusterState, now: int) -> ClusterStatus:
-    """The same of a document whose `state` was read already."""
+    """Compute the cluster status from a CIB that has already been unpacked into `state`."""
     return StatusReader(document.root, read_cluster(state, now), now).read()
 
 
 def glance_at(document: Document, cluster: Cluster, newest: int) -> ClusterStatus:
-    """What there is to be told at once of a document that the policy engine has read; it may decide afterwards.
+    """Compute a reduced status quickly. The scheduler can still be run on `cluster` afterwards.
 
-    Of the history it has what failed, what is under way, and what was done last: so many operations. In a large cluster
-    at rest the whole takes longer than all else. Bans, and on which nodes clones may run, are left out.
+    Reading the full history is the slowest step in a large idle cluster, so only failed and pending operations and the
+    last `newest` operations are included. Bans and the allowed nodes of clones are omitted.
     """
     told = notable_histories(document.root, cluster, newest)
     return StatusReader(document.root, cluster, cluster.now, told).read()
 
 
 def outline_of(root: Element, cluster: Cluster) -> ClusterStatus:
-    """Nodes and resources alone, for `crm_simulate`; the cluster may be decided about."""
+    """Return a status with only nodes and resources, for `crm_simulate`. `cluster` may already be scheduled."""
     status = StatusReader(root, cluster, cluster.now, ()).read()
-    # Its summaries are compared with Pacemaker's, which finds failed probes by the name of what is cloned alone.
+    # Match Pacemaker's output, which looks up failed probes only under the name of the cloned resource.
     failed = {(each.entry.key, each.node.name) for each in cluster.failed_operations}
     for clone in (each for each in status.resources if each.kind == "clone" and each.children):
         key = f"{_without_number(clone.children[0].id)}_monitor_0"
@@ -612,7 +622,7 @@ def outline_of(root: Element, cluster: Cluster) -> ClusterStatus:
 
 
 def operations_of(document: Document, cluster: Cluster, resources: Collection[str]) -> ClusterStatus:
-    """The same with the whole history of some primitives, and of nothing else; the cluster may be decided about."""
+    """Return a status with the full history of `resources` and no other. `cluster` may already be scheduled."""
     told = {
         (status.id or "", history.id)
         for status in cluster.state.node_status

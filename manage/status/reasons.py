@@ -1,4 +1,4 @@
-"""Why a resource runs or does not, as crm_resource --why says it."""
+"""Explains why a resource is not running, for `crm_resource --why`."""
 
 from __future__ import annotations
 
@@ -11,22 +11,22 @@ from manage.status.notice_findings import topic_of
 
 
 class Hindrance(Struct, frozen=True):
-    """One thing that keeps a resource from running, or the cluster from acting on it."""
+    """One condition that prevents a resource from running or from being managed."""
 
     attribute: str
-    """Its name in XML; empty for what Pacemaker's form does not know."""
+    """The attribute name in the XML output. Empty if Pacemaker's schema has none for this condition."""
     value: str
     cause: str
     remedy: Remedy | None = None
 
     @property
     def text(self) -> str:
-        """The cause and what is to be done about it."""
+        """The cause, followed by the advice if there is any."""
         return self.cause if self.remedy is None else f"{self.cause}: {self.remedy}"
 
 
 def reasons(status: ClusterStatus, view: ResourceView, node: str = "") -> list[Hindrance]:
-    """What stands in the way of a resource, on one node or anywhere."""
+    """Return the conditions that prevent a resource from running, on `node` if given."""
     name = view.id
     found: list[Hindrance] = []
     wanted = view.configured_target_role.lower()
@@ -34,7 +34,7 @@ def reasons(status: ClusterStatus, view: ResourceView, node: str = "") -> list[H
         found.append(Hindrance("remain_stopped", "true", f"the configuration wants '{name}' stopped (target-role)"))
     elif wanted in ("unpromoted", "slave"):
         found.append(Hindrance("promotable", "false", f"the configuration wants '{name}' unpromoted (target-role)"))
-    if not view.managed and not view.not_run:  # of the latter the notes say more
+    if not view.managed and not view.not_run:  # A notice explains resources that Pacekeeper cannot run.
         found.append(Hindrance("unmanaged", "true", f"'{name}' is unmanaged"))
     if view.lock_node:
         found.append(
@@ -75,7 +75,7 @@ def _on_node(status: ClusterStatus, view: ResourceView, node: NodeView) -> list[
 
 
 def _other(cause: str, remedy: Remedy | None = None) -> Hindrance:
-    """A reason that Pacemaker's form does not know."""
+    """Return a condition that has no attribute in Pacemaker's XML schema."""
     return Hindrance("", "", cause, remedy)
 
 

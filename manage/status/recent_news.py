@@ -1,4 +1,4 @@
-"""The news of the last minutes, for whoever comes now or has heard some of them."""
+"""Buffers recent cluster events for clients that connect or reconnect."""
 
 from __future__ import annotations
 
@@ -10,20 +10,23 @@ from manage.status.news import News, news
 _KEPT_MAX = 50
 LASTS_S = 600
 _PATCH_BYTES_MAX = 64 << 10
-"""What a larger one has to tell is in the status, once that is read: this here must take no time."""
+"""Larger patches are skipped to keep event extraction fast. Their effects appear in the next full status."""
 
 
 class RecentNews:
-    """Counts them, so that a reader can go on where he was. Another thread may read while one takes."""
+    """A buffer of numbered events, from which a client can resume. One thread may read while another writes."""
 
     def __init__(self) -> None:
         self.names = Document.from_bytes(b"<cib/>")
-        """A document with the names of the nodes. Another one may be put in its place, but it must not change."""
+        """A document for looking up node names. It may be replaced, but must not be modified."""
         self.count = 0
         self._kept: tuple[News, ...] = ()
 
     def take(self, patch: bytes, at: int) -> None:
-        """Keep what a patch has to tell. One that can't be read is the business of whoever applies it."""
+        """Record the events in a patch.
+
+        An invalid patch is ignored, because the code that applies it reports the error.
+        """
         if len(patch) > _PATCH_BYTES_MAX:
             return
         try:
@@ -34,10 +37,10 @@ class RecentNews:
         self.count += len(found)
 
     def since(self, count: int) -> list[News]:
-        """Those that came after so many."""
+        """Return the buffered events that were recorded after the first `count` events."""
         fresh = min(self.count - count, len(self._kept))
         return list(self._kept[-fresh:]) if fresh > 0 else []
 
     def latest(self, now: int) -> tuple[News, ...]:
-        """Those of the last minutes, the newest first."""
+        """Return the events of the last `LASTS_S` seconds, newest first."""
         return tuple(each for each in reversed(self._kept) if each.at > now - LASTS_S)

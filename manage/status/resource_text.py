@@ -17,7 +17,7 @@ from manage.status.options import ShowOptions, named_itself, shown_node, shown_r
 def resource_line(
     resource: ResourceView, options: ShowOptions, node: NodeView | None, *, name: str = "", many: bool = False
 ) -> str:
-    """A primitive's line: name, agent, state, node, flags. `many`: list all nodes where it is active on several."""
+    """Format a primitive's name, agent, state, node and flags. With `many`, list all nodes on which it is active."""
     text = f"{name or resource.id}\t({resource.agent}):\t"
     if resource.orphaned:
         text += " ORPHANED"
@@ -74,7 +74,7 @@ def _management(resource: ResourceView) -> list[str]:
 
 
 def resource_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """The list of resources."""
+    """Return the resource list section."""
     if not options.shows("resources"):
         return []
     if options.by_node and not options.inactive:
@@ -105,7 +105,7 @@ def resource_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
 def _listed(resource: ResourceView, options: ShowOptions) -> bool:
     active, partly = resource.is_active(True), resource.is_active(False)
     if resource.internal:
-        return False  # counted in the brief list, but not told one by one
+        return False  # Implicit resources are only counted, in the brief list.
     is_gone = resource.managed and not any(node.online or node.unclean for node in resource.running_on())
     if not shown_resource(options, resource) or (resource.orphaned and (is_gone or not active)):
         return False
@@ -120,7 +120,7 @@ def _listed(resource: ResourceView, options: ShowOptions) -> bool:
 
 
 def resource_item(resource: ResourceView, options: ShowOptions) -> Item | None:
-    """A resource with its members; None where nothing of it is shown."""
+    """Return the list item for a resource and its children, or None if there is nothing to show."""
     match resource.kind:
         case "group":
             return _group_item(resource, options)
@@ -205,7 +205,7 @@ def _clone_item(clone: ResourceView, options: ShowOptions) -> Item | None:
 
 
 def _bundle_item(bundle: ResourceView, options: ShowOptions) -> Item:
-    """A bundle: a line for each replica; with detail, all parts of each."""
+    """Return the list item for a bundle, with one line per replica, or one per component in detailed output."""
     several = len(bundle.children) > 1
     flags = ["unique"] * bundle.unique + [flag for flag in _container_flags(bundle) if flag != "disabled"]
     text = f"Container bundle{' set' if several else ''}: {bundle.id} [{bundle.image}]"
@@ -240,7 +240,7 @@ def _replica_line(replica: ResourceView, options: ShowOptions) -> str:
 
 
 def _instance_display(child: ResourceView, clone: ResourceView, options: ShowOptions) -> str:
-    """How an instance is shown: full, promoted, started, or empty for not at all."""
+    """Return how to display a clone instance: `full`, `promoted`, `started`, or an empty string to hide it."""
     partly = child.is_active(False)
     if options.detail:
         cannot_run = any(p.probe_failures for p in child.primitives())
@@ -292,7 +292,7 @@ def _add_instance_lists(
 
 
 def natural(name: str) -> list[tuple[int, int, str]]:
-    """A key that sorts numbers inside names as numbers, before letters."""
+    """Return a natural sort key, which compares the numbers in a name numerically and puts them before letters."""
     return [
         (0, int(part), "") if is_number(part) else (1, 0, part.lower()) for part in re.split(r"(\d+)", name) if part
     ]
@@ -301,7 +301,7 @@ def natural(name: str) -> list[tuple[int, int, str]]:
 def brief_items(
     resources: list[ResourceView], options: ShowOptions, *, with_nodes: bool, totals: bool = False
 ) -> list[Item]:
-    """Counts by agent, as -b shows primitives."""
+    """Return the number of primitives for each agent, as `crm_mon --brief` shows them."""
     counts: dict[str, list[int]] = {}
     where: dict[str, dict[str, int]] = {}
     for resource in resources:
@@ -326,7 +326,7 @@ def brief_items(
 
 
 def ticket_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """Tickets."""
+    """Return the Tickets section."""
     if not options.shows("tickets"):
         return []
     items = []
@@ -339,7 +339,7 @@ def ticket_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
 
 
 def ban_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """Constraints that keep resources from nodes."""
+    """Return the Negative Location Constraints section."""
     if not options.shows("bans"):
         return []
     items = []

@@ -1,4 +1,4 @@
-"""Results of agents and statuses of operations, in the words of crm_mon. Source: Pacemaker's exit codes."""
+"""The names that Pacemaker's crm_mon uses for agent exit codes and operation statuses."""
 
 OCF_TEXTS = {
     0: "OK",
@@ -32,10 +32,10 @@ STATUS_TEXTS = {
 
 
 def rc_text(rc: int) -> str:
-    """A result in words."""
+    """Return the description of an OCF exit code."""
     return OCF_TEXTS.get(rc, "Unknown exit status")
 
 
 def status_text(status: int) -> str:
-    """A status in words."""
+    """Return the description of an operation's execution status."""
     return STATUS_TEXTS.get(status, "UNKNOWN!")

@@ -1,4 +1,4 @@
-"""A cluster's document as its controller sends it: what has come, and what of that was read."""
+"""Maintains a local copy of the CIB from the full documents and patches that the controller sends."""
 
 from __future__ import annotations
 
@@ -15,36 +15,36 @@ from manage.status.readable_part import completed
 from manage.status.recent_news import RecentNews
 
 READ_MAX = 22
-"""A document that was read takes so many times its length, with all that is made of it."""
+"""The memory needed for a parsed CIB and its derived state, as a multiple of the size of the XML."""
 LARGE_BYTES = 64 << 20
-"""To read more takes many seconds."""
+"""The size above which parsing a CIB takes many seconds."""
 
 
 class SentDocument:
-    """One thread may take what comes while another one reads it."""
+    """A queue of CIB updates and the resulting CIB. One thread may add updates while another applies them."""
 
     def __init__(self, zone: tzinfo) -> None:
-        """`zone`: in which dates are meant that name none."""
+        """Create an empty queue. `zone` applies to dates in the CIB that have no time zone."""
         self._zone = zone
         self.news = RecentNews()
         self.followed: FollowedDocument | None = None
-        """What was read; for the thread that reads."""
+        """The parsed CIB. Only the thread that applies updates may use it."""
         self.part: Part | None = None
-        """Goes with it where access lists may hide something."""
+        """Set if ACLs may have hidden parts of the CIB."""
         self.state: ClusterState | None = None
-        """What the controller has said last, where the caller tells it: it completes such a part."""
+        """The controller's latest state, if the caller sets it. It supplies the membership that ACLs hide."""
         self.trouble = ""
-        """Why what came last could not be read."""
+        """The error from the last update that could not be applied."""
         self.too_large = ""
-        """How large it is, where there is too little memory to read it; empty: there is enough."""
+        """The size of the CIB if there is not enough memory to parse it. Otherwise empty."""
         self.is_missing = False
-        """The whole document is needed, and has to be asked for should it not come by itself."""
+        """Whether a full CIB is needed. The caller must request one unless it arrives anyway."""
         self._waiting: deque[CibContent | CibChanged] = deque()
         self._is_behind = True
-        """Changes are of no use until the whole document has come."""
+        """Whether patches must be ignored until a full CIB arrives."""
 
     def take(self, message: CibContent | CibChanged, now: int) -> None:
-        """Keep what has come. `now` in seconds since the epoch."""
+        """Queue a full CIB or a patch. `now` is in seconds since the epoch."""
         if isinstance(message, CibChanged):
             if not message.patch:
                 self.is_missing = True
@@ -59,18 +59,18 @@ class SentDocument:
 
     @property
     def waiting(self) -> int:
-        """So many messages were not read yet."""
+        """The number of queued updates."""
         return len(self._waiting)
 
     @property
     def takes_long(self) -> bool:
-        """Whether nothing was read yet, and that will take many seconds."""
+        """Whether the first CIB is still queued and will take many seconds to parse."""
         return self.followed is None and any(
             isinstance(each, CibContent) and len(each.xml) > LARGE_BYTES for each in tuple(self._waiting)
         )
 
     def catch_up(self) -> bool:
-        """Read what has come; returns whether the document is another one by that."""
+        """Apply the queued updates, and return whether the CIB changed."""
         before = self.followed
         version = before.document.version if before is not None else None
         while self._waiting:

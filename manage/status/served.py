@@ -1,4 +1,7 @@
-"""A status with its services (`pengine.explain.services`); what is not served takes a decision."""
+"""Adds the state of each service (`pengine.explain.services`) to the cluster status.
+
+The scheduler is run only if a service is unavailable.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from pengine.unpack import unpack
 
 
 def read_served(data: Document | bytes, now: int | None = None) -> ClusterStatus:
-    """As `reader.read_status`, with the services. Raises cib.errors.CibError."""
+    """Compute the cluster status from a CIB, including the state of each service. Raises cib.errors.CibError."""
     at = int(time.time()) if now is None else now
     document = Document.of(data, "the CIB")
     state = unpack(document, zone_here(), as_run=is_of_pacekeeper(document.root))
@@ -31,6 +34,6 @@ def read_served(data: Document | bytes, now: int | None = None) -> ClusterStatus
 
 
 def decided(state: ClusterState, now: int, *, sanitized: bool = False) -> tuple[Cluster, Graph]:
-    """What `services` asks for."""
+    """Run the scheduler, and return the resulting cluster model and transition graph."""
     outcome = schedule(state, now, sanitized=sanitized)
     return outcome.cluster, outcome.graph

@@ -1,4 +1,7 @@
-"""What health says of services: no finding calls well what is not served, and none calls down what nobody knows."""
+"""Health findings about services.
+
+An unavailable service is never reported as healthy, and a service in an unknown state is never reported as down.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from pengine.explain.service_values import Service
 
 
 def without_what_moves(status: ClusterStatus, idle: list[Idle]) -> list[Idle]:
-    """Those that stand still: not what is on its way, nor what may run for all that is known."""
+    """Remove from `idle` the resources that are being recovered or whose state is unknown."""
     elsewhere = {name for each in status.services if _is_told_here(each) for name in names_of(each)}
     if status.summary.maintenance_mode:
         return [] if status.services else idle
@@ -20,7 +23,7 @@ def without_what_moves(status: ClusterStatus, idle: list[Idle]) -> list[Idle]:
 
 
 def about_services(status: ClusterStatus, idle: list[Idle], *, is_fencing_stuck: bool) -> Iterator[Finding]:
-    """Of each service that is not served, unless one of `idle` says why."""
+    """Report each unavailable service, unless an entry of `idle` already explains it."""
     told = {name for each in idle for name in each.names}
     unseen: dict[str, list[Service]] = {}
     for service in status.services:
@@ -30,7 +33,7 @@ def about_services(status: ClusterStatus, idle: list[Idle], *, is_fencing_stuck:
         elif not service.is_served and service.state != "off" and (_is_told_here(service) or told.isdisjoint(names)):
             yield _not_served(service, status, is_fencing_stuck=is_fencing_stuck)
     for why, found in unseen.items():
-        # That it is in maintenance is a finding of its own, and all there is to say of what ran when that began.
+        # Maintenance has its own finding, which covers the services that were running when it began.
         doubtful = [each.name for each in found if each.connecting or not all(part.nodes for part in each.parts)]
         if doubtful and status.summary.coordinator.quorate:
             yield Finding.of(
@@ -39,7 +42,7 @@ def about_services(status: ClusterStatus, idle: list[Idle], *, is_fencing_stuck:
 
 
 def about_troubled(status: ClusterStatus, found: list[Finding]) -> Iterator[Finding]:
-    """Of services that run after a failure which has no count, and of which nothing is said so far."""
+    """Report running services that have a failed operation but no fail count, unless `found` already mentions them."""
     told = {name for each in found for name in each.resources}
     failed = {each.resource.partition(":")[0] for each in status.failures}
     for service in status.services:
@@ -51,7 +54,7 @@ def about_troubled(status: ClusterStatus, found: list[Finding]) -> Iterator[Find
 
 
 def names_of(service: Service) -> tuple[str, ...]:
-    """The ids of its resources, outermost and innermost; first what is missing."""
+    """Return the IDs of a service's top-level resources and primitives, beginning with those that are not running."""
     missing = (part.name for part in service.parts if not part.nodes)
     return tuple(
         dict.fromkeys((*missing, *service.resources, *(name for part in service.parts for name in part.primitives)))

@@ -1,4 +1,4 @@
-"""The sentence that every door says of a service."""
+"""Describes the state of a service, in the same words for the shell, the tools and the console."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ _HALF_A_DAY_S = 12 * 3600
 
 
 def sentence(service: Service, now: int, zone: tzinfo) -> str:
-    """`db is down, and is being started on n2, for 3 s now: monitor of db failed on n1: …`."""
+    """Describe a service's state, its duration and cause, and when the service was last known to be healthy."""
     well = f"; it was well at {clock(service.well_at, now, zone)}" if service.well_at else ""
     return headline(service, now) + well
 
 
 def headline(service: Service, now: int) -> str:
-    """The same without when it was well."""
+    """Describe a service's state, with its duration and cause."""
     return summary(service, now) + (f": {service.cause}" if service.cause else "")
 
 
@@ -29,5 +29,5 @@ def summary(service: Service, now: int) -> str:
 
 
 def clock(at: float, now: float, zone: tzinfo) -> str:
-    """The time of day, with the day where that may be another one."""
+    """Format a time of day. Include the date if the time is 12 hours or more from `now`."""
     return datetime.fromtimestamp(at, zone).strftime("%H:%M:%S" if abs(now - at) < _HALF_A_DAY_S else "%b %d %H:%M:%S")

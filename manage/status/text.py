@@ -14,7 +14,7 @@ from pengine.local_zone import zone_here
 
 
 def render_text(status: ClusterStatus, options: ShowOptions) -> str:
-    """The whole text, ending in a newline."""
+    """Render the status as text that ends with a newline."""
     parts: list[str] = []
     summary = _summary(status, options)
     if summary:

@@ -11,7 +11,7 @@ from manage.status.options import ShowOptions, named_itself, shown_history, show
 
 
 def add_status(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> None:
-    """Put the whole status into an envelope."""
+    """Add the requested status sections to the `pacemaker-result` element `root`."""
     if any(options.shows(name) for name in ("stack", "dc", "times", "counts", "options")):
         _summary(root, status, options)
     if options.shows("nodes"):
@@ -23,7 +23,7 @@ def add_status(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> Non
         resources = root.add("resources")
         for resource in status.resources:
             if resource.orphaned and not resource.is_active(True):
-                continue  # an instance of a clone is shown all the same
+                continue  # Orphaned clone instances are still shown, inside their clone.
             _resource(resources, resource, options, whole=options.only_resources is None)
     if options.shows("attributes"):
         _attributes(root, status, options)
@@ -49,7 +49,7 @@ def add_status(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> Non
 
 
 def add_resource(parent: XmlTag, resource: ResourceView) -> None:
-    """Put one resource, with all that it holds, into an element."""
+    """Add a resource and all its children to an XML element."""
     _resource(parent, resource, ShowOptions(inactive=True), whole=True)
 
 
@@ -118,7 +118,7 @@ def _node(parent: XmlTag, node: NodeView, options: ShowOptions) -> None:
 def _resource(
     parent: XmlTag, resource: ResourceView, options: ShowOptions, whole: bool, *, placed: bool = False
 ) -> None:
-    """`placed`: what contains it is on a node that is shown, so that its own place does not matter."""
+    """Add a resource if the filters select it. `placed` skips the node filter because the parent has passed it."""
     if not shown_resource(options, resource, whole):
         return
     if options.only_nodes is not None and not placed:
