@@ -63,7 +63,7 @@ def _words(change: Change, nodes: Document) -> str:
     if moved := _OF_MOVES.match(about):
         return f"{'end of a ' if isinstance(change, Delete) else ''}move of {moved['resource']}"
     if name == "target-role":
-        return _ROLES.get(value.lower() or "started", "another role of {}").format(about)
+        return _ROLES.get(value.lower() or "started", "role change of {}").format(about)
     if name in _SWITCHES:
         # A deleted attribute takes its default, which is false except for is-managed.
         is_on = is_true(value) if value else name == "is-managed"

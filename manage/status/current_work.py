@@ -13,9 +13,9 @@ _TASKS = {
     "promote": "promoting {0}",
     "demote": "demoting {0}",
     "monitor": "monitoring {0}",
-    "probe": "looking whether {0} runs",
+    "probe": "probing {0}",
     "migrate_to": "migrating {0} to {1}",
-    "migrate_from": "taking {0} over from {1}",
+    "migrate_from": "completing the migration of {0} from {1}",
 }
 
 
@@ -27,7 +27,7 @@ def sentences(status: ClusterStatus, now: int) -> list[str]:
 def _operation(operation: UnderWayView, now: int) -> str:
     is_probe = operation.task == "monitor" and not operation.interval_ms
     words = _TASKS.get("probe" if is_probe else operation.task, f"{operation.task} of {{0}}")
-    times = [*_since(operation.since, now), f"at most {in_words(operation.limit_ms // 1000)}"]
+    times = [*_since(operation.since, now), f"timeout {in_words(operation.limit_ms // 1000)}"]
     doing = words.format(operation.resource, operation.other_node or "another node")
     return f"{operation.node}: {doing} ({', '.join(times)})"
 
@@ -36,7 +36,7 @@ def _fencings(records: list[FencingView], now: int) -> Iterator[str]:
     for record in records:
         if record.state.is_over:
             continue
-        what = "switched on" if record.action == "on" else "fenced"
+        what = "powered on or unfenced" if record.action == "on" else "fenced"
         by = f" by {record.device}" if record.device else ""
         by += f" on {record.executed_by}" if record.executed_by else ""
         times = f" ({', '.join(_since(record.asked, now))})" if record.asked else ""

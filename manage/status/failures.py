@@ -35,20 +35,24 @@ class FailureCount(Struct, frozen=True):
 
     def line(self, now: int) -> str:
         """Return a one-line description of the fail count and its effects."""
-        count = "so badly that it may not run there" if self.count >= _INFINITY else _times(self.count)
+        count = "and cannot run on this node (fail count INFINITY)" if self.count >= _INFINITY else _times(self.count)
         text = f"{self.resource} on {self.node}: failed {count}"
         if self.last:
-            text += f", last {in_words(max(0, now - self.last))} ago"
+            text += f", most recently {in_words(max(0, now - self.last))} ago"
         if 0 < self.limit < _INFINITY:
             text += (
-                f"; it is kept away from there after {_times(self.limit)}"
+                f"; it will be banned from this node after failing {_times(self.limit)}"
                 if self.count < self.limit
-                else f"; it is kept away from there (migration-threshold {self.limit})"
+                else f"; it is banned from this node (migration-threshold {self.limit})"
             )
         if not self.forgotten:
             return self.remedy.after(text)
         left = self.forgotten - now
-        return f"{text}; forgotten in {in_words(left)}" if left > 0 else f"{text}; counts no more"
+        return (
+            (f"{text}; the fail count expires in {in_words(left)}")
+            if left > 0
+            else f"{text}; the fail count has expired"
+        )
 
 
 def failure_counts(status: ClusterStatus, primitives: frozenset[str] | None = None) -> list[FailureCount]:

@@ -82,9 +82,9 @@ class Finding(Struct, frozen=True):
         """Return the finding as one line for the shell."""
         text = self.text
         if self.well_at:
-            text += f", as last seen at {clock(self.well_at, now, zone_here())} or later"
+            text += f" (confirmed at {clock(self.well_at, now, zone_here())} or later)"
         elif self.last:
-            text += f", last {in_words(max(0, now - self.last))} ago"
+            text += f", most recently {in_words(max(0, now - self.last))} ago"
         if self.checked_at:
             text += f" (checked {in_words(max(0, now - self.checked_at))} ago)"
         return f"{self.level:<5}  {self.remedy.after(text) if self.remedy is not None else text}"

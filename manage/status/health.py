@@ -31,15 +31,15 @@ from manage.status.notice_findings import about_notices
 from manage.status.resource_findings import about_failures, about_monitors, about_resources
 from manage.status.service_findings import about_services, about_troubled, without_what_moves
 
-ALL_RUN, FENCED = "every resource that should run does", "lost nodes are fenced"
+ALL_RUN, FENCED = "all enabled resources are running", "fencing is enabled"
 _PASSED = {
-    "nodes": "all nodes are there and can run resources",
+    "nodes": "all nodes are online and can run resources",
     "quorum": "the partition has quorum",
     "resources": ALL_RUN,
-    "failures": "nothing has failed",
+    "failures": "no operations have failed",
     "fencing": FENCED,
     "configuration": "the configuration is valid",
-    "constraints": "no constraint is left of a move",
+    "constraints": "no constraints are left over from a move or ban",
     "monitors": "every active resource has a monitor",
 }
 
@@ -113,7 +113,7 @@ def findings_at_a_glance(status: ClusterStatus, reason: str, live: Sequence[Find
 
 def _without_dc(status: ClusterStatus, reports: list[Report], live: Sequence[Finding]) -> list[Finding]:
     """Return the findings while the states of nodes and resources are unknown."""
-    cause = "nothing is decided, and what runs is not known yet"
+    cause = "the cluster cannot manage resources, and their state is unknown"
     found = [
         Finding.of(WRONG, "quorum.no-dc", "there is no DC", cause, remedy=SHOW_MEMBERSHIP),
         *map(_about_report, reports),
@@ -131,7 +131,7 @@ def _passed(status: ClusterStatus, found: list[Finding], inconclusive: Mapping[s
         if check != "resources":
             yield Finding.of(WELL, f"{check}.ok", text)
         elif "monitors" in reporting:
-            yield Finding.of(WELL, "resources.ok", "every resource that should run was started")
+            yield Finding.of(WELL, "resources.ok", "all enabled resources were started")
         else:
             seen_at = min((each.well_at for each in status.services if each.well_at), default=0)
             yield replace(Finding.of(WELL, "resources.ok", text), well_at=seen_at)
@@ -190,7 +190,7 @@ def _merge_reports(status: ClusterStatus, idle: list[Idle], reports: list[Report
             found.append(each)
         elif loop not in merged:
             stuck = [name for one in idle if _explains(loop, _with_parents(status, one), one) for name in one.names]
-            summary = f"{listed(stuck)} {'run' if len(stuck) > 1 else 'runs'} nowhere"
+            summary = f"{listed(stuck)} {'are' if len(stuck) > 1 else 'is'} not running"
             found.append(replace(each, names=tuple(stuck), summary=summary, cause=loop.text, remedy=_advice_for(loop)))
         merged += causes
     return found, [report for report in reports if report not in merged]

@@ -18,11 +18,15 @@ END_MAINTENANCE = advise("When the work is finished, end maintenance mode", "crm
 SHOW_MEMBERSHIP = advise("Check which nodes and links are up", "heartbeat status")
 SET_UP_FENCING = advise("Configure a fencing device", "crm cluster fence-setup")
 _PACEMAKER_REASONS = {
-    "peer is no longer part of the cluster": "nothing was heard from it any more (power, a crash, or all its links)",
-    "peer process is no longer available": "its controller had ended and did not come back in time",
+    "peer is no longer part of the cluster": "it stopped sending heartbeats (power loss, a crash, or failure of all its links)",
+    "peer process is no longer available": "its controller exited and did not restart in time",
 }
 """Explanations of the fencing reasons that the scheduler words exactly as Pacemaker does."""
-_FENCING_REASONS = {"cluster": "its controller is gone", "remote": "no member reaches it", "guest": "it has failed"}
+_FENCING_REASONS = {
+    "cluster": "its controller is not running",
+    "remote": "no cluster node can reach it",
+    "guest": "it has failed",
+}
 
 
 def cut_off_nodes(status: ClusterStatus) -> list[str]:
@@ -37,11 +41,13 @@ def cut_off_nodes(status: ClusterStatus) -> list[str]:
 def about_quorum(status: ClusterStatus, idle: list[Idle], cut_off: list[str]) -> Iterator[Finding]:
     """Report a missing DC, and a missing quorum with the resources that it stops."""
     if not status.summary.coordinator.name:
-        yield Finding.of(WRONG, "quorum.no-dc", "there is no DC", "nothing is decided", remedy=SHOW_MEMBERSHIP)
+        yield Finding.of(
+            WRONG, "quorum.no-dc", "there is no DC", "the cluster cannot manage resources", remedy=SHOW_MEMBERSHIP
+        )
     if status.summary.coordinator.quorate:
         return
     stopped = [name for each in idle if each.for_quorum for name in each.names]
-    effect = f", so {listed(stopped)} can't run" if stopped else ""
+    effect = f", so {listed(stopped)} cannot run" if stopped else ""
     summary = f"there is no quorum (no-quorum-policy {status.summary.quorum_policy}){effect}"
     if not cut_off:
         yield Finding.of(WRONG, "quorum.lost", summary, remedy=SHOW_MEMBERSHIP)
@@ -51,7 +57,7 @@ def about_quorum(status: ClusterStatus, idle: list[Idle], cut_off: list[str]) ->
         WRONG,
         "quorum.partitioned",
         f"{summary} on {here}",
-        f"it is cut off from {listed(cut_off)}, where all may go on",
+        f"this partition cannot reach {listed(cut_off)}, where the services may still be running",
         remedy=advise("Check the services on those nodes, then check this node's links", "heartbeat status"),
         facts={"nodes": tuple(cut_off)},
     )
@@ -80,12 +86,12 @@ def about_fenced_nodes(status: ClusterStatus) -> Iterator[Finding]:
 def about_fencing(status: ClusterStatus, attempts: Mapping[str, Attempts], option: str) -> Iterator[Finding]:
     """Report fencing that `option` disables, and failed attempts to fence nodes that no longer wait for fencing."""
     if not status.summary.fencing_enabled:
-        cause = "shared data may be damaged when a node is lost"
+        cause = "a node or network failure can cause split brain and corrupt shared data"
         advice = SET_UP_FENCING
         if any(each.agent.startswith("stonith:") for top in status.resources for each in top.primitives()):
             risk = "Nodes whose state is unknown will be fenced at once."
             advice = advise("Enable fencing", "crm configure property", f"{option}=true", risk=risk)
-        yield Finding.of(RISK, "fencing.disabled", "fencing is off", cause, remedy=advice)
+        yield Finding.of(RISK, "fencing.disabled", "fencing is disabled", cause, remedy=advice)
     nodes = {node.name.lower(): node for node in status.nodes}
     for target, each in attempts.items():
         node = nodes.get(target)
@@ -112,7 +118,7 @@ def _problem(node: NodeView, status: ClusterStatus, attempts: Attempts | None) -
         return Finding.of(RISK, "nodes.joining", f"{name} is joining")
     if node.standby_on_fail:
         advice = advise("Fix the cause, then clear the node's failures", "crm_resource --cleanup --node", node.name)
-        summary = f"{name} is in standby because something failed there"
+        summary = f"{name} is in standby because an operation with on-fail=standby failed"
         return Finding.of(WRONG, "nodes.standby-on-fail", summary, remedy=advice)
     if node.standby:
         advice, deed = advise("Bring the node online", "crm node online", node.name), switched_on("standby", node.name)
@@ -120,9 +126,11 @@ def _problem(node: NodeView, status: ClusterStatus, attempts: Attempts | None) -
     if node.maintenance:
         advice = advise("When the work is finished, end the maintenance", "crm node ready", node.name)
         summary, deed = f"{name} is in maintenance", switched_on("maintenance", node.name)
-        return Finding.of(RISK, "nodes.maintenance", summary, "nothing is watched there", remedy=advice, deed=deed)
+        return Finding.of(
+            RISK, "nodes.maintenance", summary, "its resources are not monitored or recovered", remedy=advice, deed=deed
+        )
     if node.health_colour != "green":
-        summary = f"{name} has bad health ({node.health_colour})"
+        summary = f"{name} is unhealthy (node health is {node.health_colour})"
         return Finding.of(RISK, "nodes.unhealthy", summary, facts={"color": node.health_colour})
     return None
 
@@ -132,8 +140,8 @@ def _unclean(node: NodeView, name: str, status: ClusterStatus, attempts: Attempt
     is_being_fenced = attempts is None and status.summary.fencing_enabled and status.summary.coordinator.quorate
     if node.online:
         stops = [each for each in status.failures if (each.node, each.task) == (node.name, "stop")]
-        reason = f"{stops[0].resource} could not be stopped there" if stops else _FENCING_REASONS[node.kind]
-        risk = f"Fencing ends everything on {node.name} at once, and unwritten data is lost."
+        reason = f"{stops[0].resource} failed to stop on it" if stops else _FENCING_REASONS[node.kind]
+        risk = f"Fencing terminates all processes on {node.name} at once, and unwritten data is lost."
         advice = advise("Fence the node", "crm node fence", node.name, risk=risk)
         summary, cause = f"{name} has to be fenced", f"{reason}; {failed}" if failed else reason
         return Finding.of(WRONG, "nodes.needs-fencing", summary, cause, remedy=advice, is_mending=is_being_fenced)
@@ -143,7 +151,7 @@ def _unclean(node: NodeView, name: str, status: ClusterStatus, attempts: Attempt
         node.name,
         risk=f"If {node.name} is declared down while it is running, its resources run twice and can corrupt data.",
     )
-    summary = f"{name} does not answer, and may still run"
+    summary = f"{name} is not responding and may still be running"
     finding = Finding.of(WRONG, "nodes.unfenced", summary, failed, remedy=advice, is_mending=is_being_fenced)
     return replace(finding, text=f"{name} is lost and not fenced yet{f'; {failed}' if failed else ''}")
 
@@ -156,9 +164,9 @@ def _offline(node: NodeView, name: str, status: ClusterStatus) -> Finding:
     if node.missing:
         instruction = "Check its power and network, then start the cluster software"
         advice = advise(instruction, "crm cluster start", node.name, on=node.name)
-        return Finding.of(WRONG, "nodes.lost", f"{name} is lost", "nothing is heard from it any more", remedy=advice)
+        return Finding.of(WRONG, "nodes.lost", f"{name} is lost", "it stopped sending heartbeats", remedy=advice)
     if node.standby:
-        summary, deed = f"{name} is in standby, and was stopped in good order", switched_on("standby", node.name)
+        summary, deed = f"{name} is in standby and was shut down cleanly", switched_on("standby", node.name)
         return Finding.of(RISK, "nodes.stopped-in-standby", summary, remedy=start, deed=deed)
     return Finding.of(WRONG, "nodes.offline", f"{name} is offline", remedy=start)
 
@@ -172,10 +180,10 @@ def _unconnected(node: NodeView, name: str, status: ClusterStatus) -> Finding | 
         summary, cause = f"the state of {name} is unknown", "the cluster connects to it when maintenance mode ends"
         return Finding.of(UNSEEN, "nodes.awaits-maintenance-end", summary, cause, remedy=END_MAINTENANCE)
     if node.is_connecting:
-        summary, cause = f"{name} does not answer", "a member is trying to connect"
+        summary, cause = f"{name} is not responding", "a member is trying to connect"
         return Finding.of(WRONG, "nodes.connecting", summary, cause, is_mending=True)
     if node.unclean:
-        summary = f"{name} has not been reached yet"
+        summary = f"{name} is not connected yet"
         return Finding.of(WRONG, "nodes.connecting", summary, is_mending=status.summary.coordinator.quorate)
     cause = node.absent or _fenced_since_membership(status, node) or (ended(failure) if failure is not None else "")
     if node.absent:
@@ -210,4 +218,4 @@ def _reason(record: FencingView) -> str:
 def _failed(attempts: Attempts) -> str:
     newest, times = attempts.newest, len(attempts.failed)
     how_often = f" {times} times" if times > 1 else ""
-    return f"fencing of {newest.target} has failed{how_often} ({newest.reason or 'no reason was told'})"
+    return f"fencing of {newest.target} has failed{how_often} ({newest.reason or 'no reason was reported'})"

@@ -75,9 +75,11 @@ def _idle(
 
     if kind:
         assert reason is not None
-        return idle(f"{listed(names)} {'run' if len(names) > 1 else 'runs'} nowhere", reason.text, reason.remedy, kind)
+        return idle(
+            f"{listed(names)} {'are' if len(names) > 1 else 'is'} not running", reason.text, reason.remedy, kind
+        )
     waiting = f", and {listed(others)} {'wait' if len(others) > 1 else 'waits'} for it" if others else ""
-    state = f"{root} is blocked{waiting}" if blocked.get(root) else f"{root} runs nowhere{waiting}"
+    state = f"{root} is blocked{waiting}" if blocked.get(root) else f"{root} is not running{waiting}"
     if blocked.get(root) and failure is not None:
         risk = f"If {root} still runs on {failure.node}, a second copy can corrupt its data."
         way = advise(
@@ -85,8 +87,10 @@ def _idle(
         )
         return idle(state, f"its {failure.task} failed on {failure.node}: {ended(failure)}", way)
     if reason is None:
-        return idle(state, "the cluster does nothing with it" if blocked.get(root) else "", show_reason(root))
-    first = f"; first: {'; '.join(status.activity)}" if reason.kind == PLANNED and status.activity else ""
+        return idle(
+            state, "the cluster will not start, stop or recover it" if blocked.get(root) else "", show_reason(root)
+        )
+    first = f"; in progress: {'; '.join(status.activity)}" if reason.kind == PLANNED and status.activity else ""
     way = reason.remedy or show_reason(root)
     if failure is not None and any(line not in failure.reason for line in failure.error_lines):
         way = show_failures(root)

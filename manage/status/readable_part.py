@@ -12,7 +12,7 @@ from pengine.explain.service_values import Service
 
 _THERE = {"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member"}
 _AWAY = {"in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down"}
-HIDDEN = "your access list hides its state"
+HIDDEN = "your ACL hides its state"
 
 
 def completed(xml: bytes, state: ClusterState) -> bytes:
@@ -51,5 +51,5 @@ def _as_far_as_seen(service: Service, recorded: set[str]) -> Service:
         return service
     plain = replace(service, targets=(), awaited=(), connecting=())
     if any(recorded.isdisjoint(part.primitives) for part in service.parts):
-        return replace(plain, state="unknown", text="may run or not", cause=HIDDEN, since=0)
-    return replace(plain, state="down", text="does not run")
+        return replace(plain, state="unknown", text="is in an unknown state", cause=HIDDEN, since=0)
+    return replace(plain, state="down", text="is not running")

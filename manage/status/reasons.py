@@ -31,14 +31,14 @@ def reasons(status: ClusterStatus, view: ResourceView, node: str = "") -> list[H
     found: list[Hindrance] = []
     wanted = view.configured_target_role.lower()
     if wanted == "stopped":
-        found.append(Hindrance("remain_stopped", "true", f"the configuration wants '{name}' stopped (target-role)"))
+        found.append(Hindrance("remain_stopped", "true", f"'{name}' is configured to remain stopped (target-role)"))
     elif wanted in ("unpromoted", "slave"):
-        found.append(Hindrance("promotable", "false", f"the configuration wants '{name}' unpromoted (target-role)"))
+        found.append(Hindrance("promotable", "false", f"'{name}' is configured to remain unpromoted (target-role)"))
     if not view.managed and not view.not_run:  # A notice explains resources that Pacekeeper cannot run.
         found.append(Hindrance("unmanaged", "true", f"'{name}' is unmanaged"))
     if view.lock_node:
         found.append(
-            Hindrance("locked-to", view.lock_node, f"'{name}' is kept for {view.lock_node}, which was shut down")
+            Hindrance("locked-to", view.lock_node, f"'{name}' is locked to {view.lock_node}, which was shut down")
         )
     nodes = [each for each in status.nodes if node in ("", each.name)]
     if node and any(each.health_colour == "red" for each in nodes):
@@ -58,14 +58,14 @@ def _on_node(status: ClusterStatus, view: ResourceView, node: NodeView) -> list[
     found += [
         _other(
             f"it failed {_times(history.fail_count)} on {node.name}",
-            remedy("crm resource cleanup", view.id, text="{} forgets that"),
+            remedy("crm resource cleanup", view.id, text="fix the cause, then run {}"),
         )
         for history in mine
         if history.resource == view.id and 0 < history.threshold <= history.fail_count
     ]
     found += [
         _other(
-            f"its {failure.task} on {node.name} ended as '{failure.rc_text}'"
+            f"its {failure.task} on {node.name} returned '{failure.rc_text}'"
             + (f": {failure.reason}" if failure.reason else "")
         )
         for failure in status.failures
@@ -80,7 +80,7 @@ def _other(cause: str, remedy: Remedy | None = None) -> Hindrance:
 
 
 def _times(count: int) -> str:
-    return "for good" if count >= 1_000_000 else f"{count} time{'s' if count != 1 else ''}"
+    return "with a fail count of INFINITY" if count >= 1_000_000 else f"{count} time{'s' if count != 1 else ''}"
 
 
 def _is_about(topic: Topic, name: str) -> bool:

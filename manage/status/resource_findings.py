@@ -23,11 +23,16 @@ def about_resources(status: ClusterStatus, idle: list[Idle]) -> Iterator[Finding
     if status.summary.maintenance_mode:
         summary, deed = "the cluster is in maintenance", switched_on("maintenance-mode")
         yield Finding.of(
-            RISK, "resources.maintenance-mode", summary, "nothing is watched", remedy=END_MAINTENANCE, deed=deed
+            RISK,
+            "resources.maintenance-mode",
+            summary,
+            "resources are not monitored or recovered",
+            remedy=END_MAINTENANCE,
+            deed=deed,
         )
     if status.summary.stop_all:
         advice = advise("Allow the resources to start", "crm configure property", "stop-all-resources=false")
-        summary = "all resources are stopped on request (stop-all-resources)"
+        summary = "all resources are stopped because stop-all-resources is set"
         yield Finding.of(RISK, "resources.stop-all", summary, remedy=advice)
     offline = {(node.name,) for node in status.nodes if node.absent or (node.kind == "remote" and not node.online)}
     for each in idle:
@@ -54,7 +59,14 @@ def about_resources(status: ClusterStatus, idle: list[Idle]) -> Iterator[Finding
                 continue
             if len(nodes) > 1 and not primitive.agent.startswith("stonith:"):
                 code, summary = "resources.multiple-active", f"{name} runs on {', '.join(nodes)}"
-                yield Finding.of(WRONG, code, summary, "once is meant", resources=(name,), facts={"nodes": nodes})
+                yield Finding.of(
+                    WRONG,
+                    code,
+                    summary,
+                    "it must be active on only one node",
+                    resources=(name,),
+                    facts={"nodes": nodes},
+                )
             elif nodes and not primitive.managed and not _inherits_maintenance(primitive, status):
                 is_whole = resource.maintenance if primitive.maintenance else not resource.managed
                 unmanaged[resource.id if is_whole else name] = _unmanaged(resource if is_whole else primitive)
@@ -77,7 +89,7 @@ def about_failures(status: ClusterStatus, idle: list[Idle]) -> Iterator[Finding]
         failure = newest_failure(status, resource, where)
         often = f" {count} times" if 1 < count < _INFINITELY_OFTEN else ""
         if _FLAPPING_COUNT <= count < _INFINITELY_OFTEN and status.summary.updated - last < _FLAPPING_S:
-            level, code, summary = WRONG, "failures.flapping", f"{subject} fails again and again,{often} on {where}"
+            level, code, summary = WRONG, "failures.flapping", f"{subject} keeps failing,{often} on {where}"
         else:
             level, code, summary = RISK, "failures.failed", f"{subject} has failed{often} on {', '.join(nodes)}"
         finding = Finding.of(
@@ -123,9 +135,9 @@ def _without_failover_node(status: ClusterStatus, reported: set[str]) -> Iterato
                 finding = Finding.of(
                     RISK,
                     "resources.no-failover-node",
-                    f"{primitive.id} can run on {primitive.nodes[0].name} alone",
+                    f"{primitive.id} can run only on {primitive.nodes[0].name} and cannot fail over",
                     f"{', '.join(others)}: {reasons}",
-                    remedy=advise("Show what is missing there", "crm explain", primitive.id),
+                    remedy=advise("Show what the other nodes lack", "crm explain", primitive.id),
                     resources=(primitive.id,),
                     facts={"nodes": tuple(others)},
                 )
@@ -139,13 +151,20 @@ def _unmanaged(resource: ResourceView) -> Finding:
             RISK,
             "resources.maintenance",
             f"{name} is in maintenance",
-            "it is not watched",
+            "it is not monitored or recovered",
             remedy=advise("When the work is finished, end the maintenance", "crm maintenance off", name),
             resources=(name,),
             deed=switched_on("maintenance", name),
         )
     summary, advice = f"{name} is unmanaged", advise("Let the cluster manage it", "crm resource manage", name)
-    return Finding.of(RISK, "resources.unmanaged", summary, "it is not recovered", remedy=advice, resources=(name,))
+    return Finding.of(
+        RISK,
+        "resources.unmanaged",
+        summary,
+        "the cluster will not recover it if it fails",
+        remedy=advice,
+        resources=(name,),
+    )
 
 
 def _inherits_maintenance(primitive: ResourceView, status: ClusterStatus) -> bool:

@@ -37,7 +37,11 @@ def about_services(status: ClusterStatus, idle: list[Idle], *, is_fencing_stuck:
         doubtful = [each.name for each in found if each.connecting or not all(part.nodes for part in each.parts)]
         if doubtful and status.summary.coordinator.quorate:
             yield Finding.of(
-                UNSEEN, "resources.unknown", f"{listed(doubtful)} may run or not", why, resources=tuple(doubtful)
+                UNSEEN,
+                "resources.unknown",
+                f"the state of {listed(doubtful)} is unknown",
+                why,
+                resources=tuple(doubtful),
             )
 
 

@@ -12,7 +12,7 @@ _HALF_A_DAY_S = 12 * 3600
 
 def sentence(service: Service, now: int, zone: tzinfo) -> str:
     """Describe a service's state, its duration and cause, and when the service was last known to be healthy."""
-    well = f"; it was well at {clock(service.well_at, now, zone)}" if service.well_at else ""
+    well = f"; last confirmed healthy at {clock(service.well_at, now, zone)}" if service.well_at else ""
     return headline(service, now) + well
 
 

@@ -134,7 +134,7 @@ def _services(status: ClusterStatus, options: ShowOptions) -> list[Block]:
         if wanted is None or any(options.parts.intersection(part.primitives) for part in each.parts)
     ]
     items = [Item(sentence(each, status.summary.updated, zone_here())) for each in named]
-    return [Block(f"Services (state {status.summary.state})", items)]
+    return [Block(f"Services (CIB version {status.summary.state})", items)]
 
 
 def _advice(status: ClusterStatus, options: ShowOptions) -> list[Block]:
@@ -146,4 +146,4 @@ def _advice(status: ClusterStatus, options: ShowOptions) -> list[Block]:
 def _activity(status: ClusterStatus, options: ShowOptions) -> list[Block]:
     if not options.shows("activity") or not options.headers:
         return []
-    return [Block("Under Way", [Item(sentence) for sentence in status.activity])]
+    return [Block("In Progress", [Item(sentence) for sentence in status.activity])]
