@@ -1,4 +1,4 @@
-"""What happened when and why: logs and kept inputs of the policy engine, of this node or of a report.
+"""Reconstructs the cluster's history from the logs and saved scheduler inputs of this node or of a report.
 
-It only reads, and unpacks reports into a directory that goes with them.
+This package writes nothing except the temporary directories into which it unpacks reports.
 """

@@ -1,4 +1,4 @@
-"""Each version of the configuration that a node has kept: who made it, when, and what was changed by it."""
+"""Lists the configuration versions that a node has archived, with the author, time and changes of each."""
 
 from __future__ import annotations
 
@@ -23,24 +23,24 @@ from manage.status.change_words import deeds
 
 
 class KeptVersion(Struct, frozen=True):
-    """A version and its file. `before`: the one that this node had until then; None: none is kept."""
+    """An archived configuration version. `before` is the node's previous version, or None if none is archived."""
 
     file: KeptFile
     head: CibHead
     at: float
     before: KeptFile | None = None
     followed: str = ""
-    """The version of `before`."""
+    """The version number of `before`."""
 
 
 def head_in(file: KeptFile) -> CibHead:
-    """What a kept document says of itself. Raises Failure."""
+    """Read the version and author from the start of an archived CIB. Raises Failure."""
     return head_of(read_document(file, HEAD_BYTES))
 
 
 def kept_versions_in(heads: Sequence[tuple[KeptFile, CibHead]], zone: tzinfo) -> list[KeptVersion]:
-    """The versions that these documents have, the newest first. `heads`: by age, the newest first."""
-    # Of several documents with one version the first that there was is nearest to the change.
+    """Return the distinct versions among archived CIBs. Both `heads` and the result are sorted newest first."""
+    # If several files have the same version, the oldest is closest to the change.
     known = [(file, head) for (file, head), (_, older) in pairwise(heads) if head.version != older.version]
     known += heads[-1:]
     found = [
@@ -51,7 +51,7 @@ def kept_versions_in(heads: Sequence[tuple[KeptFile, CibHead]], zone: tzinfo) ->
 
 
 def written_at(head: CibHead, file: KeptFile, zone: tzinfo) -> float:
-    """When a version was made, in seconds since the epoch; of one that does not say it, when it was kept."""
+    """Return a version's cib-last-written time in seconds since the epoch, or else the file's modification time."""
     written = parsedate(head.last_written)
     try:
         return datetime(*written[:6], tzinfo=zone).timestamp() if written is not None else file.changed_at
@@ -60,7 +60,7 @@ def written_at(head: CibHead, file: KeptFile, zone: tzinfo) -> float:
 
 
 def read_document(file: KeptFile, most: int = MAX_BYTES) -> bytes:
-    """A kept document, or the begin of it. Raises Failure."""
+    """Read up to `most` bytes of an archived CIB. Raises Failure."""
     try:
         with file.open() as opened:
             return read_at_most(opened, file.name, most)
@@ -71,7 +71,7 @@ def read_document(file: KeptFile, most: int = MAX_BYTES) -> bytes:
 
 
 def configuration_in(file: KeptFile) -> Document:
-    """A kept document without its status. Raises Failure."""
+    """Parse an archived CIB and return it without its status. Raises Failure."""
     try:
         found = Document.from_bytes(read_document(file), file.name)
         status = found.section("status")
@@ -83,7 +83,7 @@ def configuration_in(file: KeptFile) -> Document:
 
 
 def words_between(before: Document, after: Document) -> tuple[str, ...]:
-    """What was changed from one configuration to the next: `standby of n1`, `new: web`."""
+    """Return short labels for the differences between two configurations, such as `standby of n1` or `new: web`."""
     words = (each for change in compare(before.root, after.root) for each in _words(change, before, after))
     return tuple(dict.fromkeys(words))
 
@@ -91,5 +91,5 @@ def words_between(before: Document, after: Document) -> tuple[str, ...]:
 def _words(change: Change, before: Document, after: Document) -> list[str]:
     gone = before.find(change.path) if isinstance(change, Delete) else None
     if gone is not None and gone.tag == "nvpair" and "/crm_config/" in change.path:
-        return [f"removed: option {gone.get('name', '')}"]  # a patch alone knows no more than its id
+        return [f"removed: option {gone.get('name', '')}"]  # The patch contains only the option's ID.
     return deeds(Patch(changes=(change,)), after)

@@ -1,4 +1,4 @@
-"""A kept decision made once more: what was to be done, in words, and why."""
+"""Runs the scheduler again on a saved input, to show which actions it planned and why."""
 
 from __future__ import annotations
 
@@ -27,15 +27,15 @@ from pengine.vocabulary import PRIMITIVE
 
 
 class ReplayedDecision:
-    """The policy engine's work on one input, at the time that it went by then. Raises Failure if it is unusable."""
+    """A scheduler run on a saved input, evaluated at its original time. Raises Failure if the input is invalid."""
 
     def __init__(self, kept: KeptInput, *, complete: bool = False) -> None:
-        """`complete`: also what needs not be done, for explanations."""
+        """Run the scheduler. With `complete`, also compute the optional actions, which explanations need."""
         root, _ = read_document(str(kept.path), read_input(kept))
         self._root = root
         try:
             with paused_collector():
-                # What the cluster that kept it could not run, it left alone.
+                # Ignore the resources that the original cluster could not run, as that cluster did.
                 state = unpack_element(root, zone_here(), as_run=is_of_pacekeeper(root))
                 self._cluster: Cluster = read_cluster(state, kept.at, sanitized=True)
                 self._twice = {
@@ -50,7 +50,7 @@ class ReplayedDecision:
         self.summary: TransitionSummary = summarize(self._cluster)
 
     def words(self) -> list[str]:
-        """What was to be done, a few words for each plan."""
+        """Return a short description of each planned action."""
         ends = {each.resource: each.destination for each in self.summary.resources}
         found = [step.text for step in planned_steps(self.summary) if step.subject not in self._twice]
         for name, nodes in self._twice.items():
@@ -59,7 +59,7 @@ class ReplayedDecision:
         return found
 
     def text(self, *, details: bool, scores: bool) -> str:
-        """As crm_simulate shows it: the status before and what was to be done and why; what nodes got for resources."""
+        """Return crm_simulate's output: the status and transition summary if `details`, and the scores if `scores`."""
         writer = TextWriter(quiet=False)
         if details:
             writer.current_status(outline_of(self._root, self._cluster), None)
@@ -69,16 +69,16 @@ class ReplayedDecision:
         return writer.text()
 
     def explain(self, resource: str, node: str) -> list[str]:
-        """Why a resource was placed so. Raises Failure where there was no such resource or node."""
+        """Explain the placement of a resource. Raises Failure if the resource or node did not exist."""
         return explain(self._cluster, resource, node)
 
     def graph(self) -> str:
-        """The actions and what they waited for, for Graphviz."""
+        """Return the transition graph in Graphviz format."""
         return graph_to_dot(self._cluster, all_actions=False)
 
 
 def read_input(kept: KeptInput) -> bytes:
-    """The document. Raises Failure."""
+    """Return the XML of a saved scheduler input. Raises Failure."""
     try:
         return kept.read()
     except OSError as error:

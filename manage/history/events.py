@@ -1,4 +1,4 @@
-"""Which lines of a log are events, and of what: resources, nodes, transitions."""
+"""Filters that select the log entries about significant events, resources or nodes."""
 
 from __future__ import annotations
 
@@ -21,19 +21,19 @@ _TASKS = "start|stop|monitor|promote|demote|notify|migrate_to|migrate_from|reloa
 
 
 def is_event(entry: LogEntry) -> bool:
-    """Whether something changed, or went wrong."""
+    """Return whether a log entry records a problem, a membership change or a change of a resource's state."""
     if entry.level in _TROUBLE or entry.event in _MEMBERSHIP:
         return True
     return entry.event == "order" and entry.fields.get("operation") not in _QUIET_TASKS
 
 
 def is_notable(entry: LogEntry) -> bool:
-    """Whether it is shown by default in logs: not what only developers look for."""
+    """Return whether a log entry is shown by default, that is, its level is notice or higher."""
     return entry.level not in ("debug", "info")
 
 
 def about_resources(names: Iterable[str]) -> Filter:
-    """Operations and failures of these resources, of all their instances."""
+    """Return a filter for the log entries that mention these resources or any of their instances."""
     chosen = "|".join(re.escape(name) for name in names)
     mention = re.compile(rf"(?<![\w.-])(?:{chosen})(?::\d+)?(?:@[\w.-]+?)?(?:_(?:{_TASKS})_\d+|(?![\w.-]|:\w))")
 
@@ -44,7 +44,7 @@ def about_resources(names: Iterable[str]) -> Filter:
 
 
 def about_nodes(names: Iterable[str]) -> Filter:
-    """Joining, leaving, losing, fencing these nodes, and what went wrong with their daemons."""
+    """Return a filter for the membership, fencing and daemon events of these nodes."""
     chosen = frozenset(names)
     mention = re.compile(rf"(?<![\w.-])(?:{'|'.join(map(re.escape, chosen))})(?![\w-]|\.\w)")
 
@@ -60,7 +60,7 @@ def about_nodes(names: Iterable[str]) -> Filter:
 
 
 def tags_of(entries: Iterable[LogEntry]) -> list[str]:
-    """Words for what went on: what was started, stopped, fenced, lost; `error` and `warning` where there were any."""
+    """Return tags that summarise log entries, such as `start:db`, `fence:n1`, `lost:n1`, `warning` and `error`."""
     found: dict[str, None] = {}
     for entry in entries:
         order = entry.operation if entry.event == "order" else None

@@ -1,6 +1,6 @@
-"""The incidents of all nodes as one account, in words, and what they add up to for each service.
+"""Merges the incident records of all nodes, describes them, and computes the availability of each service.
 
-Times are milliseconds since the epoch.
+Times are in milliseconds since the epoch.
 """
 
 from __future__ import annotations
@@ -29,33 +29,39 @@ from pengine.causes.occurrence import Code
 
 
 class Incidents(msgspec.Struct, frozen=True):
-    """Those that touch a time frame, oldest first."""
+    """The incidents that overlap a period, oldest first."""
 
     since: int
-    """From when on any node has kept them, if that is later than what was asked for."""
+    """The start of the requested period, or the start of the records if that is later."""
     until: int
     incidents: list[Incident]
     missing: dict[str, str]
-    """Nodes whose accounts could not be had, each with why."""
+    """For each node whose records could not be read, the reason."""
 
 
 class Availability(msgspec.Struct, frozen=True):
-    """How one service did in a time frame. Nobody looks all the time, so that each figure has two bounds."""
+    """The availability of one service during a period.
+
+    Monitoring is periodic, so each figure has a lower and an upper bound.
+    """
 
     service: str
     outages: int
     planned: int
-    """So many of them."""
+    """The number of planned outages."""
     away_at_least_s: float
     away_at_most_s: float
     percent_at_least: float
     percent_at_most: float
     causes: dict[str, int]
-    """How often each has occurred, the most frequent first."""
+    """The number of outages for each cause, most frequent first."""
 
 
 def gather(source: HistorySource, nodes: Iterable[str], since: int, until: int) -> Incidents:
-    """`nodes`: all of a running cluster. Where it does not run here, this node's files are read. Raises Failure."""
+    """Collect the incidents of a period from the running cluster's `nodes` or from a report.
+
+    If the cluster is not running on this node, read only the local files. Raises Failure.
+    """
     asked = _ask_members(nodes, since) if source.live else None
     if asked is None:
         asked = dict.fromkeys(nodes, "the cluster does not run here")
@@ -64,7 +70,10 @@ def gather(source: HistorySource, nodes: Iterable[str], since: int, until: int) 
 
 
 def together(asked: Mapping[str, NodeIncidents | str], since: int, until: int) -> Incidents:
-    """`asked`: by node its account, or why there is none. Raises Failure where no node has one."""
+    """Merge the incidents in `asked`, which maps each node to its records or an error message.
+
+    Raises Failure if there are only errors.
+    """
     accounts = [each for each in asked.values() if isinstance(each, NodeIncidents)]
     missing = {node: each for node, each in asked.items() if isinstance(each, str)}
     if not accounts:
@@ -97,7 +106,7 @@ def _ask(node: str, since: int) -> NodeIncidents | str:
 
 
 def account_in(answer: bytes) -> NodeIncidents | str:
-    """What a node has answered, or why that is no account."""
+    """Decode a node's incident records, or return an error message."""
     try:
         return from_json(zlib.decompress(answer), NodeIncidents)
     except (zlib.error, msgspec.MsgspecError) as error:
@@ -117,7 +126,7 @@ def _in_files(node: NodeLogs, since: int, *, is_live: bool) -> NodeIncidents | s
 
 
 def story(incident: Incident, now: int) -> str:
-    """`node3 lost (no answer on any link); fenced after 1 s; mail on node2 after 3 s, away for 2 to 4 s`."""
+    """Summarise an incident in one line: its cause, the recovery steps and the downtime of each service."""
     clauses = [incident.cause + _times(incident.steps[0].times)]
     for step in incident.steps[1:]:
         is_same_node = incident.code == Code.NODE_LOST and step.event.node == incident.steps[0].event.node
@@ -142,7 +151,7 @@ def _fate(outage: Outage, began: int, now: int) -> str:
 
 
 def bounds_in_words(least_ms: float, most_ms: float) -> str:
-    """Rounded outwards, so that what is said stays true."""
+    """Format a range of durations. The bounds are rounded outwards, so that the range contains the true value."""
     least, most = math.floor(least_ms / 1000), math.ceil(most_ms / 1000)
     if not least:
         return f"at most {_whole(most)}" if most else "0 s"
@@ -163,7 +172,7 @@ def _times(times: int) -> str:
 
 
 def availability(told: Incidents, services: Iterable[str]) -> Iterator[Availability]:
-    """Of these, and of all others that were away."""
+    """Yield the availability of the given services, and of any other service that had an outage."""
     outages: dict[str, list[tuple[Incident, Outage]]] = {name: [] for name in services}
     for incident in told.incidents:
         for outage in incident.outages:
@@ -181,7 +190,10 @@ def availability(told: Incidents, services: Iterable[str]) -> Iterator[Availabil
 
 
 def _covered(spans: Iterable[tuple[int, int]], frame: Incidents) -> int:
-    """No time counts twice: the last good look before an outage may be older than the end of the one before it."""
+    """Return the total time that `spans` cover within the period, counting overlaps once.
+
+    Spans can overlap because the last successful monitor before an outage may precede the end of the previous outage.
+    """
     covered, reached = 0, frame.since
     for begin, given_end in sorted(spans):
         end = min(given_end or frame.until, frame.until)

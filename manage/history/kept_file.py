@@ -1,4 +1,4 @@
-"""A file that a node has kept, wherever it is opened."""
+"""A handle for a node's log or archive file that is independent of how the file is opened."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from msgspec import Struct
 
 
 class KeptFile(Struct, frozen=True):
-    """What is known of a file before it is read. `changed_at` in seconds since the epoch."""
+    """A file's metadata and a function that opens it. `changed_at` is in seconds since the epoch."""
 
     name: str
     size: int
     changed_at: float
     open: Callable[[], IO[bytes]]
-    """Whoever calls it closes what it returns. Raises OSError and Failure."""
+    """Opens the file, which the caller must close. Raises OSError and Failure."""
 
 
 def kept_at(path: Path) -> KeptFile:
-    """The file of this name. Raises OSError."""
+    """Return a handle for a local file. Raises OSError."""
     status = path.stat()
     return KeptFile(path.name, status.st_size, status.st_mtime, lambda: path.open("rb"))

@@ -1,4 +1,4 @@
-"""The documents that the policy engine decided about, as the controller and Pacemaker keep them: pe-input-N.bz2."""
+"""Finds the scheduler inputs (pe-input-N.bz2) that Pacekeeper or Pacemaker has saved."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _HEAD_BYTES = 4096
 
 
 class KeptInput(Struct, frozen=True):
-    """One kept document. `at`: the time that the decision went by, in seconds since the epoch."""
+    """A saved scheduler input. `at` is the time of the scheduler run, in seconds since the epoch."""
 
     node: str
     path: Path
@@ -26,18 +26,18 @@ class KeptInput(Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        """The file's name without its packing."""
+        """The file name without its compression suffix."""
         return plain_name(self.path.name)
 
     def read(self) -> bytes:
-        """The document. Raises OSError and ValueError."""
+        """Return the decompressed XML. Raises OSError and ValueError."""
         return read_at_most(self.path, self.path.name, MAX_BYTES)
 
 
 def kept_inputs(directory: Path, node: str, since: float, until: float) -> Iterator[KeptInput]:
-    """Yield what was decided about in a time frame; in no order. Raises OSError."""
+    """Yield the saved scheduler inputs of a period, in no particular order. Raises OSError."""
     for path in directory.iterdir() if directory.exists() else ():
-        # A decision is older than the file that it was kept in.
+        # An input is saved after its scheduler run, so older files need not be opened.
         if NAME_OF_INPUT.fullmatch(path.name) and path.stat().st_mtime >= since:
             found = kept_input(path, node)
             if since <= found.at <= until:
@@ -45,16 +45,16 @@ def kept_inputs(directory: Path, node: str, since: float, until: float) -> Itera
 
 
 def decided_at(start: bytes) -> int | None:
-    """By which time a decision went, as the begin of its document says it."""
+    """Return the execution-date from the first bytes of a scheduler input, or None if it is missing."""
     found = _AT.search(start)
     return int(found[1]) if found is not None else None
 
 
 def kept_input(path: Path, node: str) -> KeptInput:
-    """Look at a file; one that does not say when it was decided about is as old as the file. Raises OSError."""
+    """Read the metadata of an input file. Without an execution-date, use the modification time. Raises OSError."""
     name = NAME_OF_INPUT.fullmatch(path.name)
     try:
         at = decided_at(read_at_most(path, path.name, _HEAD_BYTES))
     except ValueError:
-        at = None  # damaged: it is still listed, and whoever reads it is told
+        at = None  # A damaged file is still listed. Reading it reports the error.
     return KeptInput(node, path, int(name[2]) if name else -1, int(path.stat().st_mtime) if at is None else at)

@@ -1,7 +1,7 @@
-"""Lines of logs: when they were written, and what they say.
+"""Parses the timestamp, level, message and fields of a log line.
 
-Understood are the lines of the cluster's daemons (`ipc.note`), of resource agents (tag, then the time), and of system
-logs with either form of time. A line without a time belongs to the one before it.
+The supported formats are those of the cluster daemons (`ipc.note`), of resource agents (a tag, then the time), and of
+syslog with a traditional or ISO timestamp. A line without a timestamp continues the previous line.
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ _TIME = re.compile(
 _NOTE = re.compile(
     r"(\S+) ([\w.-]+) *\[\d+\]:?(?: \([^()]{1,100}\))?\s+(debug|info|notice|warning|error|crit|critical): +"
 )
-"""Pacemaker's own lines have the name of a function, and colons where ours have none."""
+"""Matches the node, process and level. Pacemaker's lines also contain a function name and extra colons."""
 _TAIL = re.compile(r" \[([\w.-]+)((?: \w+=(?:\"[^\"]*\"|[^\s\"]+))*)\]")
 _TAILS_TRIED = 8
-"""A quoted value may itself hold what looks like the begin of the fields."""
+"""How many opening brackets to try as the start of the fields. A quoted value may itself contain brackets."""
 _FIELD = re.compile(r" (\w+)=(\"[^\"]*\"|[^\s\"]+)")
 _LEVEL_WORD = re.compile(r"\b(debug|info|notice|warning|warn|error|err|crit|critical|emerg|alert)\b:", re.IGNORECASE)
 _LEVELS: dict[str, Level] = {
@@ -49,7 +49,7 @@ class LoggedOperation(Struct, frozen=True):
 
 
 class LogEntry(Struct, frozen=True):
-    """What was logged at one moment. `line` is all of it as it stands in the file, further lines included."""
+    """A parsed log entry. `line` is its complete text, including continuation lines."""
 
     at: float
     node: str
@@ -58,7 +58,7 @@ class LogEntry(Struct, frozen=True):
     text: str = ""
     process: str = ""
     event: str = ""
-    """The daemons' stable name for what happened, such as `view.installed`; empty in the lines of others."""
+    """The stable event name, such as `view.installed`. Empty for lines from other programs."""
     fields: dict[str, str] = field(default_factory=dict)
 
     def number(self, name: str) -> int:
@@ -74,16 +74,16 @@ class LogEntry(Struct, frozen=True):
 
 
 class LineClock:
-    """Tells when lines were written. `newest`: no line is later; it settles the year where lines have none."""
+    """Parses the timestamps of log lines. A missing year is inferred from `newest`, the latest possible time."""
 
     def __init__(self, zone: tzinfo, newest: float) -> None:
         self._zone = zone
         self._newest = newest
         self._minute = ("", 0.0)
-        """The last minute that was looked up: lines of one minute follow each other."""
+        """A cache of the last parsed minute, which consecutive lines usually share."""
 
     def at(self, line: str) -> float | None:
-        """Return seconds since the epoch; None for a line without a time."""
+        """Return a line's timestamp in seconds since the epoch, or None if it has none."""
         found = _TIME.match(line)
         if found is None:
             return None
@@ -121,7 +121,7 @@ def _zone_of(offset: str) -> tzinfo:
 
 
 def read_entry(at: float, node: str, line: str) -> LogEntry:
-    """Take a line apart that was written on a node."""
+    """Parse a line from a node's log."""
     start = _TIME.match(line)
     rest = line[start.end() :] if start is not None else line
     note = _NOTE.match(rest)
@@ -134,7 +134,7 @@ def read_entry(at: float, node: str, line: str) -> LogEntry:
 
 
 def _take_apart(said: str) -> tuple[str, str, dict[str, str]]:
-    """The sentence, the event and its fields, which `ipc.note` writes behind it."""
+    """Split a message that `ipc.note` rendered into its text, event name and fields."""
     place = len(said)
     for _ in range(_TAILS_TRIED):
         place = said.rfind(" [", 0, place)

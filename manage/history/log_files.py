@@ -1,4 +1,4 @@
-"""Reading what a log says of a time frame, without reading the log whole."""
+"""Reads the entries of a given period from a log file, using binary search to find the start."""
 
 from __future__ import annotations
 
@@ -15,28 +15,28 @@ from manage.history.log_entry import LineClock, LogEntry, read_entry
 from manage.history.log_lines import check_encoding, read_lines, skip_line
 
 FOLLOWING_MAX = 500
-"""Lines without a time that are kept with the one before them; a program that went wild writes more."""
+"""The maximum number of lines per entry. This bounds the memory used for a runaway program's output."""
 DISORDER_S = 5.0
-"""By how much a line may be older than the one before it: several processes write."""
+"""How far timestamps may be out of order, because several processes write to the same log."""
 _SEARCHED_BYTES = 65_536
-"""A part of a file that is not worth dividing again."""
+"""The binary search stops when the remaining range is this small."""
 _ROTATED = re.compile(r"(?:[.-]\d[\d-]*)?(?:\.(?:gz|bz2|xz))?")
 
 
 def with_rotated(path: Path) -> list[Path]:
-    """A log and what logrotate made of it before, oldest first."""
+    """Return the paths of a log and its rotated files, oldest first."""
     named = [each for each in path.parent.glob(f"{path.name}*") if _ROTATED.fullmatch(each.name[len(path.name) :])]
     return sorted((each for each in named if each.is_file()), key=lambda each: (each.stat().st_mtime, each.name))
 
 
 def lines_between(path: Path, since: float, until: float, zone: tzinfo) -> Iterator[tuple[float, str]]:
-    """Yield the lines of a log and of its rotated files that were written in a time frame, with their time.
+    """Yield (time, text) for the entries of a period in a log and its rotated files.
 
-    What follows a line without a time of its own comes with it. Raises OSError.
+    The text includes continuation lines. Raises OSError and Failure.
     """
     for each in with_rotated(path):
         newest = each.stat().st_mtime
-        # Nothing in a file is later than its last change.
+        # No entry is newer than the file's modification time.
         if newest >= since - DISORDER_S:
             with open_unpacked(each, each.name) as file:
                 check_encoding(file, str(each))
@@ -47,17 +47,17 @@ def lines_between(path: Path, since: float, until: float, zone: tzinfo) -> Itera
 
 
 def entries_between(path: Path, node: str, since: float, until: float, zone: tzinfo) -> Iterator[LogEntry]:
-    """As `lines_between`, taken apart."""
+    """Yield the parsed entries of a period in a log and its rotated files. Raises OSError and Failure."""
     return (read_entry(at, node, line) for at, line in lines_between(path, since, until, zone))
 
 
 def merged(streams: Iterable[Iterator[LogEntry]]) -> Iterator[LogEntry]:
-    """The entries of several logs by their time."""
+    """Merge the entries of several logs in chronological order."""
     return heapq.merge(*streams, key=lambda entry: entry.at)
 
 
 def within(file: IO[bytes], clock: LineClock, since: float, until: float) -> Iterator[tuple[float, str]]:
-    """Yield the lines of a time frame from a place in a log on, with what follows each one."""
+    """Yield (time, text) for the entries of a period, starting at the file's current position."""
     at: float | None = None
     held: list[str] = []
     for line in read_lines(file):
@@ -76,7 +76,7 @@ def within(file: IO[bytes], clock: LineClock, since: float, until: float) -> Ite
 
 
 def place_of(file: IO[bytes], clock: LineClock, since: float) -> int:
-    """Where a line begins that is older than `since`, and near it: the lines of a log are in the order of time."""
+    """Return the offset of a line shortly before the time `since`, found by binary search."""
     low, high = 0, file.seek(0, os.SEEK_END)
     while high - low > _SEARCHED_BYTES:
         middle = (low + high) // 2
@@ -92,7 +92,7 @@ def place_of(file: IO[bytes], clock: LineClock, since: float) -> int:
 
 
 def _time_after(file: IO[bytes], clock: LineClock, place: int, end: int) -> float | None:
-    """When the first line with a time was written that begins between two places."""
+    """Return the first timestamp between the offsets `place` and `end`, or None if there is none."""
     file.seek(place)
     skip_line(file)
     for line in read_lines(file):

@@ -1,4 +1,4 @@
-"""The newest part of what a log says of a time frame: as much as one page needs, however long the log is."""
+"""Reads the newest log entries of a period, up to a size limit, so that a console page loads quickly for any log."""
 
 from __future__ import annotations
 
@@ -20,23 +20,23 @@ from manage.history.log_files import DISORDER_S, FOLLOWING_MAX, place_of, within
 from manage.history.log_lines import check_encoding, read_lines, skip_line
 
 WINDOW_BYTES = 16 << 20
-"""So much of a log is read for one page."""
+"""The maximum amount of log data that is read for one page."""
 AFTER_BYTES = 1 << 20
-"""So much is read behind the time frame, to see how something ended that began in it."""
+"""How much to read past the end of the period, to find the outcome of transitions that began within it."""
 UNPACKED_BYTES_MAX = 1 << 30
-"""Of a packed log no more is looked through: it has to be unpacked from its beginning."""
+"""The maximum amount to decompress. A compressed log can only be read from its beginning."""
 _BLOCK = 1 << 20
 _END = 1 << 16
 _QUIET = re.compile(r"^.{15,200}?\[\d+\]:?(?: \([^()]{1,100}\))?\s+(?:info|debug|trace): ")
 
 
 class Window(Struct, frozen=True):
-    """What was read, by time. `since`: from when on nothing is missing."""
+    """Log entries in chronological order. They are complete from the time `since` onwards."""
 
     entries: list[LogEntry]
     since: float
     begins: float | None = None
-    """When the log itself begins, where that is within the time frame."""
+    """The time of the log's first entry, if the log begins within the requested period."""
 
 
 def newest(
@@ -49,15 +49,15 @@ def newest(
     most: int = WINDOW_BYTES,
     everything: bool = True,
 ) -> Window:
-    """The entries of a log and its rotated files from `since` until before `until`. Raises OSError and Failure.
+    """Return the newest entries from `since` up to, but excluding, `until` in a log and its rotated files.
 
-    Without `everything` those are left out that daemons write for developers alone, which may be most of a log.
+    If `everything` is false, omit info, debug and trace entries. Raises OSError and Failure.
     """
     parts: list[list[LogEntry]] = []
     first: float | None = None
     for file in _by_age(files):
         if file.changed_at < since - DISORDER_S:
-            first = None  # the log goes further back
+            first = None  # The log begins before the period.
             break
         with file.open() as opened:
             clock = LineClock(zone, file.changed_at)
@@ -74,7 +74,7 @@ def newest(
 
 
 def last_written(file: KeptFile, zone: tzinfo) -> float | None:
-    """When the last line of a log was written; None: it is packed, or does not say so. Raises OSError."""
+    """Return the last timestamp in a log, or None if the log is compressed or has none. Raises OSError."""
     if is_packed(file.name):
         return None
     with file.open() as opened:
@@ -85,7 +85,7 @@ def last_written(file: KeptFile, zone: tzinfo) -> float | None:
 
 
 def following(files: Sequence[KeptFile], node: str, since: float, until: float, zone: tzinfo) -> Iterator[LogEntry]:
-    """What comes next, from `since` on, for AFTER_BYTES. Raises OSError and Failure."""
+    """Yield up to `AFTER_BYTES` of log entries, starting at the time `since`. Raises OSError and Failure."""
     left = AFTER_BYTES
     for file in reversed(_by_age(files)):
         if file.changed_at < since or is_packed(file.name):
@@ -101,14 +101,14 @@ def following(files: Sequence[KeptFile], node: str, since: float, until: float, 
 
 
 def _by_age(files: Sequence[KeptFile]) -> list[KeptFile]:
-    """The newest first."""
+    """Sort files by modification time, newest first."""
     return sorted(files, key=lambda file: (file.changed_at, file.name), reverse=True)
 
 
 def _part(
     file: IO[bytes], kept: KeptFile, clock: LineClock, since: float, until: float, most: int
 ) -> tuple[IO[bytes], bool]:
-    """The file from where its newest part begins, and whether that has all since then."""
+    """Return a stream positioned at the last `most` bytes of the period, and whether they cover the whole period."""
     if is_packed(kept.name):
         return _unpacked(open_unpacked(file, kept.name), clock, until, most)
     check_encoding(file, kept.name)
@@ -121,7 +121,10 @@ def _part(
 
 
 def _unpacked(file: IO[bytes], clock: LineClock, until: float, most: int) -> tuple[IO[bytes], bool]:
-    """The same of what can't be read from its midst. Whatever is damaged ends there."""
+    """Buffer the last `most` bytes before `until` from a compressed log, stopping at any damaged data.
+
+    Return the buffer and whether it reaches back to the start of the file.
+    """
     blocks: deque[bytes] = deque()
     kept = total = 0
     is_whole = True
@@ -144,7 +147,7 @@ def _unpacked(file: IO[bytes], clock: LineClock, until: float, most: int) -> tup
 
 
 def _first(file: IO[bytes], clock: LineClock) -> float | None:
-    """When the first line was written that says so; the place in the file stays."""
+    """Return the next timestamp in a file without changing the file position."""
     place = file.tell()
     found = next((at for line in islice(read_lines(file), FOLLOWING_MAX) if (at := clock.at(line)) is not None), None)
     file.seek(place, os.SEEK_SET)

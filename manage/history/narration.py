@@ -1,4 +1,4 @@
-"""The log of one node told as what happened: orders become deeds, and what only developers look for is left out."""
+"""Converts one node's log into a timeline. Each transition is summarised, and debugging detail is omitted."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from manage.history.transition_words import FAILURES, listed
 from manage.history.transitions import LoggedRun
 
 TEXT_MAX = 300
-"""Characters of a sentence that somebody else wrote; the log has all."""
+"""The maximum length of a log message that is quoted in the timeline."""
 OPEN_MAX = 50
-"""Among so many of the last transitions the one is looked for that a failure belongs to."""
+"""The number of recent transitions that are searched for the one to which a failure belongs."""
 _SERIOUS = {"warning": "risk", "error": "wrong", "critical": "wrong"}
 _DONE = {"create": "new:", "modify": "changed", "replace": "replaced", "delete": "removed", "move": "moved"}
 
@@ -23,18 +23,18 @@ Told = Callable[[LogEntry], Happening | None]
 
 
 class Telling:
-    """Takes the entries of one node in the order of time."""
+    """Builds a timeline from one node's log entries, which must be added in chronological order."""
 
     def __init__(self, node: str) -> None:
         self._node = node
         self._runs: dict[str, LoggedRun] = {}
-        """By the number of the DC's transition; it begins again with each DC."""
+        """The latest transition with each number. Numbering restarts with each new DC."""
         self._all_runs: list[LoggedRun] = []
         self._others: list[Happening] = []
         self._members: frozenset[str] | None = None
 
     def take(self, entry: LogEntry) -> None:
-        """One more."""
+        """Add the next log entry to the timeline."""
         number = entry.fields.get("transition", "")
         if entry.event == "transition.begins":
             self._runs[number] = LoggedRun(entry.number("transition"), entry.at)
@@ -48,7 +48,7 @@ class Telling:
             self._others.append(found)
 
     def end(self, entry: LogEntry) -> None:
-        """What belongs to a transition that was taken before; all else counts for nothing."""
+        """Apply a log entry to a known transition. Ignore entries that belong to none."""
         if entry.event in FAILURES:
             any(each.orders.take_failure(entry) for each in reversed(self._all_runs[-OPEN_MAX:]) if not each.over)
         run = self._runs.get(entry.fields.get("transition", ""))
@@ -57,11 +57,11 @@ class Telling:
 
     @property
     def is_waiting(self) -> bool:
-        """Whether the end of a transition is still to come."""
+        """Whether any transition has begun but not yet ended."""
         return any(run.over is None for run in self._all_runs)
 
     def told(self) -> list[Happening]:
-        """All of it by time."""
+        """Return the timeline in chronological order."""
         runs = [self._transition(run) for run in self._all_runs]
         return without_repetition(sorted((*self._others, *runs), key=lambda one: one.at))
 
@@ -74,7 +74,7 @@ class Telling:
         )  # fmt: skip
 
     def _view(self, entry: LogEntry) -> None:
-        """Who has come. Who is lost has a line of its own."""
+        """Record the nodes that joined or left cleanly. A lost node has its own log event."""
         now = frozenset(_names(entry, "members"))
         before, self._members = self._members, now
         if before is None:
@@ -91,7 +91,7 @@ def _names(entry: LogEntry, name: str) -> list[str]:
 
 
 def _happening(entry: LogEntry) -> Happening | None:
-    """What one line tells by itself; None: nothing that people would ask for."""
+    """Convert a single log entry to a timeline event, or return None if it is not significant."""
     rule = _RULES.get(entry.event)
     if rule is not None:
         return rule(entry)
@@ -109,7 +109,7 @@ def _happening(entry: LogEntry) -> Happening | None:
 
 
 def _plain(kind: Kind, level: str = "") -> Told:
-    """The sentence as it stands in the log."""
+    """Return a rule that quotes the log message in the timeline."""
     return partial(_as_written, kind, level)
 
 
@@ -122,7 +122,7 @@ def _as_written(kind: Kind, level: str, entry: LogEntry) -> Happening:
 
 
 def _begun(entry: LogEntry, text: str) -> str:
-    """As a sentence begins; names keep their letters."""
+    """Capitalise the first word of a message, unless that word is a name."""
     word = text.partition(" ")[0].rstrip(":")
     is_name = not word.isalpha() or word in (entry.node, *entry.fields.values())
     return text if is_name else text[:1].upper() + text[1:]
@@ -147,7 +147,7 @@ def _fenced(entry: LogEntry) -> Happening:
 
 
 def _changed(entry: LogEntry) -> Happening | None:
-    """Who did what with which program."""
+    """Return the timeline event for a user's request, including the user and the program."""
     fields, is_refused = entry.fields, entry.event == "tool.refused"
     text = _cib_changes(entry) if "changes" in fields else fields.get("request", entry.text)
     if "reason" in fields:
@@ -168,7 +168,7 @@ def _cib_changes(entry: LogEntry) -> str:
 
 
 def _ordered(entry: LogEntry) -> Happening | None:
-    """An order of the web console that came to nothing; what came of others is told by what they changed."""
+    """Return an event for an unsuccessful console request. Successful requests appear as configuration changes."""
     fields = entry.fields
     if fields.get("outcome") in ("begun", "done"):
         return None
@@ -181,7 +181,7 @@ def _refused(entry: LogEntry) -> Happening:
 
 
 def _nothing(entry: LogEntry) -> None:
-    """It is told by another line, too."""
+    """Ignore a log entry that duplicates another event."""
 
 
 def _field(entry: LogEntry, *names: str) -> list[str]:
@@ -222,7 +222,10 @@ _RULES: dict[str, Told] = {
 
 
 def tell(node: str, entries: Iterable[LogEntry], following: Callable[[], Iterable[LogEntry]]) -> list[Happening]:
-    """What a node's log tells. `following`: what comes behind these entries; it has the ends that are missing here."""
+    """Build the timeline of a node's log `entries`.
+
+    If a transition is unfinished, call `following` for later entries that contain its outcome.
+    """
     telling = Telling(node)
     for entry in entries:
         telling.take(entry)

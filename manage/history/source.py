@@ -1,7 +1,7 @@
-"""Where the history is read from: this node's own files, or a report, packed or as a directory.
+"""Locates the logs and scheduler inputs of the local node, a report archive or a report directory.
 
-A report has a directory for each node with `ha-log.txt` and `pengine/`. Reports of crmsh have the same form, so what
-of them is in those places is read too.
+A report has one directory per node, containing `ha-log.txt` and `pengine/`. Reports from crmsh have the same layout and
+can also be read.
 """
 
 from __future__ import annotations
@@ -29,24 +29,24 @@ from pengine.local_zone import local_zone, zone_here
 
 LIVE = "live"
 LOG_NAMES = ("ha-log.txt", "ha-log", "pacemaker.log", "journal.log", "messages")
-"""The log of a node in a report: the first of these that is there."""
+"""The possible names of a node's log in a report, in order of preference."""
 INPUTS = "pengine"
 VERSIONS = "cib"
-"""In a node's directory: earlier versions of the configuration, as the node keeps them."""
+"""The subdirectory that holds a node's archived configuration versions."""
 INCIDENTS = "incidents.json"
-"""In a node's directory: its account of incidents."""
+"""The file that holds a node's incident records."""
 ZONE_FILE = "timezone.txt"
-"""In a node's directory: the zone in which its logs mean their times."""
+"""The file that names the time zone of a node's logs."""
 NESTING_MAX = 4
-"""So many directories may stand above those of the nodes."""
+"""How many directory levels are searched for the node directories."""
 UNPACKED_BYTES_MAX = 4 << 30
-"""A packed report that holds more is refused: it would fill the disk."""
+"""The maximum unpacked size of a report. Larger reports are rejected so that they cannot fill the disk."""
 _ZIP, _ZSTD, _COMPRESSED = b"PK\3\4", b"\x28\xb5\x2f\xfd", (b"BZh", b"\x1f\x8b", b"\xfd7zXZ")
-"""How such files begin."""
+"""The magic bytes of the archive and compression formats."""
 
 
 class NodeLogs(Struct, frozen=True):
-    """What there is of one node."""
+    """The paths of one node's log, scheduler inputs and CIB."""
 
     name: str
     log: Path | None
@@ -56,26 +56,26 @@ class NodeLogs(Struct, frozen=True):
 
 
 class HistorySource(Struct, frozen=True):
-    """Nodes with their files. `name`: live, or the report's path."""
+    """The nodes and files from which history is read. `name` is `live` or the path of a report."""
 
     name: str
     nodes: tuple[NodeLogs, ...]
     unpacked: WorkingDirectory | None = None
-    """Removed when the source is given up."""
+    """The temporary directory that holds an unpacked report."""
 
     @property
     def live(self) -> bool:
-        """Whether it grows."""
+        """Whether the source is the local node rather than a report."""
         return self.name == LIVE
 
     def give_up(self) -> None:
-        """Remove what was unpacked: a process that ends at once does not do so by itself."""
+        """Remove the unpacked files. Call this explicitly, because the process may exit without running finalisers."""
         if self.unpacked is not None:
             self.unpacked.remove()
 
 
 def open_source(name: str) -> HistorySource:
-    """The source that people name: `live`, a directory or a packed report. Raises Failure."""
+    """Open a history source, which is `live`, a report directory or a report archive. Raises Failure."""
     if name == LIVE:
         return live_source(NodeDirectories.from_environment())
     path = Path(name).expanduser()
@@ -94,7 +94,7 @@ def open_source(name: str) -> HistorySource:
 
 
 def live_source(directories: NodeDirectories) -> HistorySource:
-    """This node's own log and inputs."""
+    """Return the history source for the local node's log and scheduler inputs."""
     node = os.uname().nodename
     cib = directories.cib / "cib.xml"
     return HistorySource(
@@ -103,7 +103,7 @@ def live_source(directories: NodeDirectories) -> HistorySource:
 
 
 def log_of(directories: NodeDirectories) -> Path:
-    """The log of this node: that of ha.cf, else that in its own directory, where a remote node has its too."""
+    """Return the path of the local log: the logfile in ha.cf, or else the default for a member or remote node."""
     config = read_ha_cf(directories.config / "ha.cf", os.uname().nodename).config
     if config is None and (of_machine := directories.log / "remoted.log").exists():
         return of_machine
@@ -113,7 +113,7 @@ def log_of(directories: NodeDirectories) -> Path:
 
 
 def zone_name(given: str) -> str:
-    """The name of this machine's time zone, as `local_zone` takes it. `given`: the environment's TZ, if any."""
+    """Return the name of the local time zone in the form that `local_zone` accepts. `given` is the value of TZ."""
     if given:
         return given.removeprefix(":")
     target = os.path.realpath("/etc/localtime")
@@ -121,7 +121,7 @@ def zone_name(given: str) -> str:
 
 
 def _nodes_below(directory: Path, name: str) -> tuple[NodeLogs, ...]:
-    """The nodes of a report, which may have directories of its own in what was packed. Raises Failure."""
+    """Find the node directories of a report, which may be nested in other directories. Raises Failure."""
     places = [directory]
     for _ in range(NESTING_MAX):
         for place in places:
@@ -140,7 +140,10 @@ def _directories(directory: Path) -> Iterator[Path]:
 
 
 def _is_node(directory: Path) -> bool:
-    """crmsh puts the joined logs beside the nodes' directories, which makes no node of the report itself."""
+    """Return whether a directory belongs to a node.
+
+    A log alone is not proof, since crmsh puts one at the top level too.
+    """
     if (directory / INPUTS).is_dir():
         return True
     return _log_in(directory) is not None and not any(_has_files_of_node(each) for each in _directories(directory))
@@ -165,7 +168,7 @@ def _node_files(directory: Path) -> NodeLogs:
 
 
 def unpack(path: Path, into: Path) -> None:
-    """Unpack a report; nothing leaves the directory, and what would fill the disk is refused. Raises Failure."""
+    """Unpack a report archive. Raises Failure if it is invalid, too large or contains paths outside `into`."""
     size, head = 0, b""
     try:
         with path.open("rb") as file:
@@ -186,8 +189,8 @@ def unpack(path: Path, into: Path) -> None:
 
 
 def _tarred(path: Path, head: bytes) -> Iterator[tuple[str, int, float, IO[bytes]]]:
-    """Name, size, time and content of each file."""
-    # tarfile's own reader of gzip fails at a header with an extra field, as bgzip and dictzip write it.
+    """Yield the name, size, modification time and content of each file in a tar archive."""
+    # The gzip reader in tarfile fails on the extra header field that bgzip and dictzip write.
     with (
         gzip.open(path) if head.startswith(b"\x1f\x8b") else path.open("rb") as file,
         tarfile.open(fileobj=file, mode="r|" if isinstance(file, gzip.GzipFile) else "r|*") as archive,
@@ -206,7 +209,7 @@ def _zipped(path: Path) -> Iterator[tuple[str, int, float, IO[bytes]]]:
 
 
 def _write(into: Path, name: str, changed_at: float, content: IO[bytes]) -> None:
-    """Write one file of an archive; links are never made, and a name that leads out of the directory is refused."""
+    """Extract one regular file. Raises Failure if its path leads outside the directory `into`."""
     parts = PurePosixPath(name).parts
     if ".." in parts or name.startswith("/"):
         raise Failure(exit_codes.DATA_ERROR, f"it holds a file outside of itself: {name}")

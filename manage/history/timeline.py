@@ -1,4 +1,4 @@
-"""What happened, in sentences with their time: the same for a log, a report, and several nodes together."""
+"""The events of a cluster timeline, and functions that merge and deduplicate them."""
 
 from __future__ import annotations
 
@@ -17,49 +17,49 @@ KINDS: dict[Kind, str] = {
     "node": "nodes and quorum",
     "trouble": "other warnings and errors",
 }
-"""With what each is about."""
+"""The display label of each kind of event."""
 TOGETHER_S = 10.0
-"""Several nodes tell of the same within this time."""
+"""Identical events from different nodes are merged if they are at most this far apart."""
 REPEATED: tuple[Kind, ...] = ("failure", "trouble")
 AGAIN_S = 600.0
-"""Of these what comes again within this time is told once, with how often."""
+"""Repeated failures and warnings are collapsed if they are at most this far apart."""
 
 
 class Happening(Struct, frozen=True):
-    """One thing. Times in seconds since the epoch."""
+    """One event in the timeline. Times are in seconds since the epoch."""
 
     at: float
     kind: Kind
     text: str
     level: str = ""
-    """wrong, risk or well; empty: neither."""
+    """The severity: `wrong`, `risk`, `well`, or empty for a neutral event."""
     told_by: tuple[str, ...] = ()
-    """The nodes that know of it."""
+    """The nodes that reported the event."""
     until: float | None = None
-    """When a transition was over."""
+    """For a transition, the time at which it ended."""
     times: int = 1
-    """It came so often, and now for the last time."""
+    """The number of occurrences. `at` is the time of the last one."""
     since: float | None = None
-    """When it came for the first time, where that was more than once."""
+    """For a repeated event, the time of the first occurrence."""
     outcome: str = ""
-    """Of a transition."""
+    """For a transition, a description of its result."""
     transition: str = ""
-    """NODE:NUMBER of the kept decision."""
+    """For a transition, its saved scheduler input as NODE:NAME."""
     user: str = ""
     program: str = ""
     version: str = ""
-    """Of the configuration that came of it, as admin_epoch.epoch."""
+    """For a change, the resulting configuration version as admin_epoch.epoch."""
     resources: tuple[str, ...] = ()
     nodes: tuple[str, ...] = ()
 
     @property
     def duration_s(self) -> float | None:
-        """How long it took; None: that is not known, or it took no time."""
+        """The duration of the event, or None if it has no known end time."""
         return self.until - self.at if self.until is not None else None
 
 
 def joined(parts: Iterable[Iterable[Happening]]) -> list[Happening]:
-    """What several nodes tell, by time; what more than one tells of, once."""
+    """Merge the timelines of several nodes chronologically, combining the events that more than one node reported."""
     found: list[Happening] = []
     last: dict[tuple[str, ...], int] = {}
     for one in sorted((one for part in parts for one in part), key=lambda one: one.at):
@@ -74,7 +74,7 @@ def joined(parts: Iterable[Iterable[Happening]]) -> list[Happening]:
 
 
 def _same(one: Happening) -> tuple[str, ...]:
-    """What two nodes' accounts of one thing have in common."""
+    """Return a key that is equal for different nodes' reports of the same event."""
     if one.kind == "change" and one.version:
         return (one.kind, one.version)
     return (one.kind, one.text, one.transition)
@@ -86,14 +86,14 @@ def _tell_of_one_thing(first: Happening, second: Happening) -> bool:
 
 
 def _both(first: Happening, second: Happening) -> Happening:
-    """One account of two; who did it may be known to one of them alone."""
+    """Merge two reports of the same event, preferring the one that names the user."""
     told_by = tuple(dict.fromkeys((*first.told_by, *second.told_by)))
     fuller = first if first.user or not second.user else second
     return replace(fuller, at=first.at, told_by=told_by)
 
 
 def without_repetition(told: Iterable[Happening]) -> list[Happening]:
-    """What one node tells, by time; troubles that come again and again count once, where they came last."""
+    """Collapse repeated failures and warnings in one node's timeline into their last occurrence, with a count."""
     found: dict[int, Happening] = {}
     last: dict[tuple[str, ...], int] = {}
     for place, one in enumerate(told):

@@ -1,8 +1,11 @@
-"""Times as people write them, and how they are shown.
+"""Parses the times that users enter, and formats times for display.
 
-Beyond the forms of `cib.values.dates`: how long ago (`2h`, `90 min ago`), `now`, `today`, `yesterday`, months by name
-as in system logs (`Dec 17 10:15`), what `date` and ctime print, the forms of crmsh's report (`2pm`, `2007/9/5 12:30`,
-`09-sep-07 2:00`), and seconds since the epoch (`@1767600000`). What has no zone is meant in this machine's.
+A time without a zone is local time. In addition to the formats of `cib.values.dates`, these are accepted:
+
+- relative times: `2h`, `90 min ago`, `now`, `today`, `yesterday`
+- syslog timestamps (`Dec 17 10:15`), and the output of `date` and ctime
+- the formats of crmsh's report command: `2pm`, `2007/9/5 12:30`, `09-sep-07 2:00`
+- seconds since the epoch: `@1767600000`
 """
 
 from __future__ import annotations
@@ -31,9 +34,9 @@ _DATE = re.compile(r"\d{4}-\d{1,2}-\d{1,2}")
 
 
 def parse_time(text: str, now: int, zone: tzinfo) -> int:
-    """Return the instant that a text means, in seconds since the epoch. Raises ValueFormatError.
+    """Parse a time into seconds since the epoch.
 
-    A time of day, or a day without its year, is the last one that has been.
+    A time without a date, or a date without a year, means its most recent occurrence. Raises ValueFormatError.
     """
     words = text.strip().lower()
     if words == "now":
@@ -59,7 +62,7 @@ def parse_time(text: str, now: int, zone: tzinfo) -> int:
 
 
 def _plainer(words: str) -> str:
-    """Without a day of the week, with 24 hours, and with one way each to write a date by numbers and by name."""
+    """Normalise a time by removing the weekday, unifying the date separators and converting to the 24-hour clock."""
     words = _SLASHED.sub(r"\1-\2-\3", _WEEKDAY.sub("", words))
     words = _DASHED.sub(lambda date: f"{date[1]} {date[2]} {date[3] or 20}{date[4]}", words)
     return _HALF_DAY.sub(lambda time: f"{int(time[1]) % 12 + 12 * (time[3] == 'p')}{time[2] or ':00'}", words)
@@ -79,7 +82,7 @@ def _by_name(found: re.Match[str], text: str, now: int, zone: tzinfo) -> int:
         year = int(given_year or datetime.fromtimestamp(now, zone).year)
         at = instant_at(day_of(year, month, day), second, zone)
         at = at if at <= now or given_year else instant_at(day_of(year - 1, month, day), second, zone)
-        # Such names mean several zones of the world: only that of this machine at that time is known.
+        # Time zone abbreviations are ambiguous, so accept only the one that was in use locally at that time.
         if given_zone and given_zone != (datetime.fromtimestamp(at, zone).tzname() or "").lower():
             raise ValueFormatError(text, EXPECTED)
     except ValueError:
@@ -88,5 +91,5 @@ def _by_name(found: re.Match[str], text: str, now: int, zone: tzinfo) -> int:
 
 
 def show_time(at: float, zone: tzinfo) -> str:
-    """An instant as logs have it, in whole seconds."""
+    """Format a time as YYYY-MM-DD HH:MM:SS."""
     return datetime.fromtimestamp(at, zone).strftime("%Y-%m-%d %H:%M:%S")

@@ -1,6 +1,6 @@
-"""What a transition did, in words: `Moved db and web from n1 to n2`. Made of the orders that its log has.
+"""Summarises the logged actions of a transition, for example as `Moved db and web from n1 to n2`.
 
-What has failed is called an attempt.
+A failed action is described as an attempt.
 """
 
 from __future__ import annotations
@@ -10,30 +10,30 @@ from collections.abc import Iterable
 from manage.history.log_entry import LogEntry
 
 NAMED_MAX = 4
-"""So many resources are named; more are counted."""
+"""The maximum number of names in a list. Further names are only counted."""
 _WHY_MAX = 200
 FAILURES = ("result.failed", "result.unexpected", "action.lost")
-"""Events of the log."""
+"""The log events that report a failed action."""
 _QUIET = ("monitor", "notify", "delete", "cancel")
-"""They change nothing that people would call by its name."""
+"""The operations that summaries omit because they do not change a resource's state."""
 
 Fate = tuple[str, str, str]
-"""What became of a resource: a verb in the past, from where, to where."""
+"""The effect on a resource, as a past-tense verb, the source node and the target node."""
 
 
 class Orders:
-    """Collects the orders of one transition."""
+    """Collects the actions that one transition requested."""
 
     def __init__(self) -> None:
         self._tasks: dict[str, list[tuple[str, str]]] = {}
         self._probed: dict[str, None] = {}
         self._failed: dict[str, str] = {}
-        """By resource, in words."""
+        """A description of the first failure of each resource."""
         self._fenced: dict[str, None] = {}
         self._unfenced: dict[str, None] = {}
 
     def take(self, entry: LogEntry) -> None:
-        """Record a resource operation or a fencing order. Ignore other events."""
+        """Record a resource operation or a fencing request. Ignore other events."""
         if entry.event in ("fence.ordered", "fence.elsewhere"):
             targets = self._unfenced if entry.fields.get("action") == "on" else self._fenced
             targets[entry.fields.get("target", "a node")] = None
@@ -44,7 +44,7 @@ class Orders:
                 self._probed[order.node] = None
 
     def take_failure(self, entry: LogEntry) -> bool:
-        """Record a failed operation, and return whether this transition ordered it."""
+        """Record a failed operation, and return whether this transition requested it."""
         failed = entry.operation
         if failed is None or (failed.task, failed.node) not in self._tasks.get(failed.resource, ()):
             return False
@@ -55,22 +55,22 @@ class Orders:
 
     @property
     def failures(self) -> list[str]:
-        """A sentence for each resource with which something failed."""
+        """A description of the first failure of each resource."""
         return list(self._failed.values())
 
     @property
     def resources(self) -> tuple[str, ...]:
-        """Those that something was done with."""
+        """The resources that the transition acted on."""
         return tuple(self._tasks)
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """Where something was done."""
+        """The nodes that the transition fenced, unfenced or changed resources on."""
         hosts = (node for tasks in self._tasks.values() for _, node in tasks)
         return tuple(dict.fromkeys((*self._fenced, *self._unfenced, *hosts)))
 
     def words(self) -> str:
-        """All of it in short sentences; empty where nothing was ordered but what only looks."""
+        """Summarise the transition. Return an empty string if it neither changed nor probed anything."""
         together: dict[Fate, list[str]] = {}
         for resource, tasks in self._tasks.items():
             if resource not in self._failed:
@@ -110,7 +110,7 @@ def _clause(fate: Fate, names: list[str]) -> str:
 
 
 def listed(names: Iterable[str]) -> str:
-    """Names as people say them, the first few of many."""
+    """Join names as `a, b and c`, abbreviating a long list."""
     every = list(names)
     shown, more = every[:NAMED_MAX], len(every) - NAMED_MAX
     if more > 0:

@@ -1,4 +1,4 @@
-"""Transitions: what was decided about, when it was carried out, and how that ended."""
+"""Matches saved scheduler inputs with the logged start, end and outcome of their transitions."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from manage.history.transition_words import FAILURES, NAMED_MAX, Orders
 
 
 class LoggedRun(Struct):
-    """What the controller's log says of a transition. In logs of earlier versions `number` is not the file's."""
+    """A transition as recorded in the controller's log.
+
+    In logs of earlier versions, `number` differs from the number of the input file.
+    """
 
     number: int
     began: float
@@ -23,7 +26,7 @@ class LoggedRun(Struct):
     outcome: str = ""
     """`complete`, `incomplete` or `aborted`; empty until the transition ends."""
     undone: int = 0
-    """How many of its actions were never done."""
+    """The number of actions that were not run."""
     orders: Orders = field(default_factory=Orders)
     abort_reason: str = ""
     input_name: str = ""
@@ -49,14 +52,14 @@ class LoggedRun(Struct):
 
 
 class PastTransition(Struct, frozen=True):
-    """A kept input and, where the log has it, its run."""
+    """A saved scheduler input, and the execution of its transition if that is in the log."""
 
     kept: KeptInput
     run: LoggedRun | None
 
     @property
     def label(self) -> str:
-        """When it began, how long it took and how it ended, as far as that is known."""
+        """The duration and outcome of the transition, for display."""
         if self.run is None:
             return "not in the log"
         if self.run.over is None:
@@ -64,7 +67,10 @@ class PastTransition(Struct, frozen=True):
         return f"{in_words(self.run.over - self.run.began)}, {self.run.result}"
 
     def told(self, plans: str) -> str:
-        """Its plans; where they did not all come true they are called so, after what has failed."""
+        """Return `plans` if the transition completed.
+
+        Otherwise list the failures first and mark `plans` as only planned.
+        """
         failures = self.run.orders.failures if self.run is not None else []
         if not failures and (self.run is None or not self.run.undone):
             return plans
@@ -72,7 +78,7 @@ class PastTransition(Struct, frozen=True):
 
 
 def runs_in(entries: Iterable[LogEntry]) -> dict[tuple[str, str], LoggedRun]:
-    """The runs that logs tell of, by node and name of the kept input."""
+    """Return the transitions in the log entries, keyed by node and input file name."""
     running: dict[tuple[str, str], LoggedRun] = {}
     unfinished: dict[tuple[str, str], LoggedRun] = {}
     found: dict[tuple[str, str], LoggedRun] = {}

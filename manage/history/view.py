@@ -1,4 +1,4 @@
-"""What the history level looks at: a source, a time frame, nodes, and what is left out."""
+"""The state of a `crm history` session: its source, period, nodes and exclusion patterns."""
 
 from __future__ import annotations
 
@@ -22,33 +22,36 @@ from manage.history.transitions import PastTransition, runs_in
 from pengine.local_zone import zone_here
 
 LIVE_FRAME_S = 86_400
-"""How far back this node's own files are read when nobody says how far."""
+"""The default length of the period for the live source."""
 AFTER_S = 600
-"""How long after the frame the end of a transition that began in it is looked for."""
+"""How far past the last input to search the log for the end of its transition."""
 
 
 class HistoryBrowser(Struct):
-    """The choices of a session. `since` and `until` are seconds since the epoch; None: not limited."""
+    """Reads history according to the settings of a `crm history` session.
+
+    `since` and `until` are in seconds since the epoch, or None if the user has set no limit.
+    """
 
     source: HistorySource
     since: float | None = None
     until: float | None = None
     nodes: tuple[str, ...] = ()
-    """Only these; all where none is named."""
+    """The selected nodes. Empty selects all nodes."""
     excluded: tuple[str, ...] = ()
-    """Regular expressions of lines that are left out."""
+    """Regular expressions for the log lines to omit."""
     detail: int = 0
 
     @property
     def frame(self) -> tuple[float, float]:
-        """From when to when."""
+        """The start and end of the selected period."""
         now = time.time()
         since = self.since if self.since is not None else now - LIVE_FRAME_S if self.source.live else 0
         return since, now if self.until is None else self.until
 
     @property
     def frame_text(self) -> str:
-        """The time frame for people."""
+        """The selected period, formatted for display."""
         zone = zone_here()
         since, until = self.frame
         end = "now" if self.until is None and self.source.live else "the end"
@@ -57,7 +60,7 @@ class HistoryBrowser(Struct):
 
     @property
     def no_transitions(self) -> str:
-        """What to tell where there are none: only the DC of the time keeps them."""
+        """The message to display if the period contains no transitions."""
         text = f"no transitions from {self.frame_text}; 'limit' chooses another time frame"
         if self.source.live:
             text += "; what other nodes decided as DC is on them, and 'crm report' collects it"
@@ -65,11 +68,11 @@ class HistoryBrowser(Struct):
 
     @property
     def chosen(self) -> list[NodeLogs]:
-        """The nodes that are looked at."""
+        """The files of the selected nodes."""
         return [node for node in self.source.nodes if not self.nodes or node.name in self.nodes]
 
     def choose_nodes(self, names: list[str]) -> None:
-        """Look at these nodes alone; at all where none is named. Raises Failure."""
+        """Select the given nodes, or all nodes if the list is empty. Raises Failure for an unknown node."""
         known = [node.name for node in self.source.nodes]
         for name in names:
             if name not in known:
@@ -81,7 +84,7 @@ class HistoryBrowser(Struct):
         self.nodes = tuple(names)
 
     def entries(self, since: float | None = None, until: float | None = None) -> Iterator[LogEntry]:
-        """What the logs say in the time frame (or another one), by time, without what is excluded. Raises Failure."""
+        """Yield the log entries of the selected or given period in order, except excluded lines. Raises Failure."""
         from_, to = self.frame
         left_out = [re.compile(each) for each in self.excluded]
         for entry in self._logged(from_ if since is None else since, to if until is None else until):
@@ -96,7 +99,7 @@ class HistoryBrowser(Struct):
             raise Failure(exit_codes.NO_INPUT, f"cannot read {error.filename}: {error.strerror}") from None
 
     def inputs(self, *, all_times: bool = False) -> list[KeptInput]:
-        """The kept inputs of the time frame, or all, by time. Raises Failure."""
+        """Return the scheduler inputs of the selected period, or of `all_times`, oldest first. Raises Failure."""
         since, until = (0, time.time() + LIVE_FRAME_S) if all_times else self.frame
         try:
             found = [kept for node in self.chosen for kept in kept_inputs(node.inputs, node.name, since, until)]
@@ -105,7 +108,7 @@ class HistoryBrowser(Struct):
         return sorted(found, key=lambda kept: (kept.at, kept.node, kept.number))
 
     def transitions(self, inputs: list[KeptInput]) -> list[PastTransition]:
-        """The inputs with what the logs say of them. Raises Failure."""
+        """Pair each scheduler input with its transition in the logs. Raises Failure."""
         if not inputs:
             return []
         entries = self._logged(min(kept.at for kept in inputs) - 1, max(kept.at for kept in inputs) + AFTER_S)
@@ -113,15 +116,16 @@ class HistoryBrowser(Struct):
         return [PastTransition(kept, runs.get((kept.node, kept.name))) for kept in inputs]
 
     def find_input(self, word: str = "") -> KeptInput:
-        """What people name: a number, -1 for the one before the last, NODE:NUMBER, a file; nothing: the last one.
+        """Return the scheduler input that a command argument identifies.
 
-        Raises Failure.
+        The argument is a number, NODE:NUMBER, a file name, or a negative offset from the latest input. The default is
+        the latest input. Raises Failure.
         """
         if "/" in word or word.endswith((*PACKED, ".xml")):
             path = Path(word).expanduser()
             if path.is_file():
                 return kept_input(path, path.parent.name)
-        # Without a time frame of one's own, the last transition is the last one, however long ago.
+        # Unless the user has set a period, find the latest transition regardless of its age.
         inputs = self.inputs(all_times=self.since is None and self.until is None)
         if not word or re.fullmatch(r"-\d+", word):
             if not inputs:

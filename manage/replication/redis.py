@@ -40,7 +40,7 @@ class RedisQuery(Struct, frozen=True):
 
 
 class RedisState(Struct, frozen=True):
-    """An instance's own account of its replication."""
+    """The replication state that a Redis instance reports."""
 
     role: str
     """`master` or `slave`. Empty if the query failed."""

@@ -1,4 +1,4 @@
-"""`crm report`: what is asked for, its parts of other nodes, and what is found in them.
+"""Support for `crm report`: its options, collection from other nodes, and log analysis.
 
-Nothing gets into a report but through `masking`.
+All data must pass through `masking` before it is written to a report.
 """

@@ -1,4 +1,4 @@
-"""What logs tell of trouble: failed operations, fencing, lost nodes, split views, errors. In plain words."""
+"""Summarises the problems in cluster logs: failed operations, fencing, lost nodes, network partitions and errors."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from manage.history.log_entry import LogEntry
 from manage.history.times import show_time
 
 SHOWN_MAX = 20
-"""Of each kind; the rest is counted."""
+"""The maximum number of lines listed per category. Further lines are only counted."""
 ALIKE_MAX = 5
-"""Of the same event: what is told again and again must not hide the rest."""
+"""The maximum number of lines per event name, so that a repeated event does not hide the others."""
 _KINDS = {
     "operation.failed": "What agents said when they failed",
     "action.lost": "Operations that failed",
@@ -26,7 +26,7 @@ _KINDS = {
     "quorum.changed": "Quorum",
 }
 _RESULTS = "result."
-"""The DC's notes about results; those that count as failures are warnings."""
+"""The prefix of the DC's operation result events. Failures are logged as warnings."""
 _ENDINGS = ("view.lost", "node.exit", "node.leaving")
 _LOOKED_FOR = "Lines that were looked for"
 _ORDER = (
@@ -36,21 +36,21 @@ _ORDER = (
 
 
 class Findings:
-    """Collects what is worth telling, entry by entry; keeps no more than it shows."""
+    """Collects notable log entries by category. Only the entries that will be displayed are kept in memory."""
 
     def __init__(self, zone: tzinfo, looked_for: str = "") -> None:
-        """`looked_for`: a regular expression; lines of the logs that fit it are told as well. Raises re.error."""
+        """Start an analysis that also lists the lines matching the regular expression `looked_for`. Raises re.error."""
         self._zone = zone
         self._looked_for = re.compile(looked_for) if looked_for else None
         self._told: dict[str, list[str]] = {}
         self._counts: Counter[str] = Counter()
         self._alike: Counter[tuple[str, str]] = Counter()
         self._views: dict[str, frozenset[str]] = {}
-        """Who is in the view of each node that has one."""
+        """The current membership as each node sees it."""
         self._split: tuple[float, str] | None = None
 
     def read(self, entries: Iterable[LogEntry]) -> None:
-        """Take in the entries of all nodes in the order of time."""
+        """Analyse the log entries of all nodes, which must be in chronological order."""
         last = 0.0
         for entry in entries:
             last = entry.at
@@ -78,7 +78,7 @@ class Findings:
             told.append(sentence)
 
     def _watch_views(self, entry: LogEntry) -> None:
-        """Two nodes whose views have no node in common each hold the other for lost: both sides may act."""
+        """Track membership changes, and detect a network partition when two nodes have disjoint memberships."""
         if entry.event == "view.installed":
             self._views[entry.node] = frozenset(entry.fields.get("members", "").split(","))
         elif entry.event in _ENDINGS:
@@ -100,7 +100,7 @@ class Findings:
             self._split = None
 
     def lines(self) -> list[str]:
-        """What was found, the most serious first."""
+        """Return the analysis as lines of text, with the most serious category first."""
         if not self._told:
             return ["The logs tell of no failures, no fencing, no lost nodes and no errors."]
         lines: list[str] = []

@@ -1,7 +1,8 @@
-"""A node's part of a report in the form that crmsh's own `crm history` reads.
+"""Converts a node's report directory to the format that upstream crmsh's `crm history` reads.
 
-crmsh knows few forms of time, and finds transitions and events by the words of Pacemaker 1.1. So each line gets a `T`
-in its time, and those words as one more field: it stays one line, which our own history reads as before.
+crmsh accepts only a few timestamp formats, and recognises transitions and events by the messages of Pacemaker 1.1. Each
+log line therefore gets an ISO timestamp and an extra field with those keywords. Pacekeeper can still read the line.
+
 Sources: logtime.py, logparser.py and log_patterns.py of crmsh 4.4 and 5.0.
 """
 
@@ -24,17 +25,20 @@ from manage.history.transition_words import FAILURES
 from pengine.local_zone import local_zone
 
 DESCRIPTION = "description.txt"
-"""Without it crmsh takes a directory for no report."""
+"""crmsh recognises a directory as a report only if it contains this file."""
 _OWN_TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d+)? \S+ ")
 _DC_VERSION = re.compile(rb'(<nvpair (?=[^>]*name="dc-version")[^>]*value=")')
 _CONTROLLER = "pacemaker-controld"
-"""crmsh 5 wants this name before a transition; 4.4 wants `crmd`, which our line has."""
+"""crmsh 5 expects this daemon name before a transition. Version 4.4 expects `crmd`, which the line already contains."""
 _LEVELS = {"warning": "WARN:", "error": "ERROR:", "critical": "CRIT:"}
 _ALSO_NAMED = {"versions.txt": "sysinfo.txt", "configuration.txt": "cib.txt"}
 
 
 def adapt(part: Path, nodes: Collection[str]) -> None:
-    """Change a node's directory in its place. `nodes`: those that lines may be about. Raises OSError."""
+    """Convert a node's report directory in place.
+
+    `nodes` lists the node names to look for in the log. Raises OSError.
+    """
     for ours, theirs in _ALSO_NAMED.items():
         if (part / ours).is_file():
             shutil.copyfile(part / ours, part / theirs)
@@ -52,7 +56,10 @@ def adapt(part: Path, nodes: Collection[str]) -> None:
 
 
 def _name_followed_release(cib: Path) -> None:
-    """crmsh keeps this version for the rest of its session: below 1.1.11 its commits would replace the whole CIB."""
+    """Prefix dc-version with the compatible Pacemaker release. crmsh remembers this version for the whole session.
+
+    Below 1.1.11, its commits would replace the entire CIB.
+    """
     if cib.is_file():
         cib.write_bytes(_DC_VERSION.sub(rb"\g<1>%b+" % FOLLOWED_RELEASE.encode(), cib.read_bytes()))
 
@@ -67,10 +74,10 @@ def _line(entry: LogEntry, words: str, zone: tzinfo) -> str:
 
 
 class _Wording:
-    """The words by which crmsh knows what a line is about."""
+    """Generates the Pacemaker keywords by which crmsh classifies a log line."""
 
     def __init__(self, entries: Iterable[LogEntry], nodes: Collection[str]) -> None:
-        """`entries`: all of the log, which names a transition's input only after its begin, or even its end."""
+        """Scan the whole log for input file names, which are logged only after a transition has begun or ended."""
         self._is_about = {name: about_nodes([name]) for name in nodes}
         self._inputs: dict[str, str] = {}
         self._actions: dict[str, int] = {}

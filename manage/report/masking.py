@@ -1,4 +1,4 @@
-"""Secrets stay at home: values are masked before anything is written into a report."""
+"""Masks passwords and other secrets before they are written to a report."""
 
 from __future__ import annotations
 
@@ -13,16 +13,18 @@ _VALUE = re.compile(rb"(\svalue\s*=\s*)(\"[^\"]*\"|'[^']*')")
 
 
 class Masking:
-    """Masks the values of names that fit patterns: those of `manage.language.secret_values` and what people add.
+    """Masks the values of parameters whose names match a built-in or user-supplied pattern.
 
-    A pattern is a name with * for any letters; `.*` means the same.
+    The built-in patterns are in `manage.language.secret_values`. Both `*` and `.*` match any characters.
     """
 
     def __init__(self, patterns: tuple[str, ...] = ()) -> None:
         self._patterns = tuple(each.replace(".*", "*") for each in (*PATTERNS, *patterns))
 
     def document(self, data: bytes) -> bytes:
-        """A CIB without the values of secret parameters and attributes; all else stays as it is."""
+        """Return a CIB in which the values of secret parameters and attributes are masked, and nothing else
+        is changed.
+        """
         return _PAIR.sub(self._pair, data)
 
     def _pair(self, found: re.Match[bytes]) -> bytes:
@@ -35,14 +37,14 @@ class Masking:
         return _VALUE.sub(rb'\g<1>"' + MASK.encode() + rb'"', found[0])
 
     def text(self, text: str) -> str:
-        """Text without what stands behind `password=` and the like."""
+        """Return the text with the values in assignments such as `password=...` masked."""
         return masked_text(text, self._patterns)
 
     def corosync_conf(self, text: str) -> str:
-        """corosync.conf without the key, which may stand in it."""
+        """Return the text of corosync.conf with any inline key masked."""
         return self.text(re.sub(r"(?m)^([ \t#]*key[ \t]*:[ \t]*).+", rf"\g<1>{MASK}", text))
 
     def ha_cf(self, text: str) -> str:
-        """ha.cf without the parameters of fencing devices: which of them are secret depends on the device."""
+        """Return the text of ha.cf with all fencing device parameters masked, because any of them may be secret."""
         lines = [re.sub(r"^(\s*stonith_host\s+\S+\s+\S+\s+).+", rf"\g<1>{MASK}", line) for line in text.splitlines()]
         return self.text("".join(f"{line}\n" for line in lines))

@@ -1,4 +1,4 @@
-"""The parts of other nodes, through the cluster or by ssh: `crm report --stream` there writes one as a tar file."""
+"""Collects report data from other nodes by running `crm report --stream` there, through the cluster or over ssh."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ from manage.history.source import unpack
 from manage.report.request import ReportRequest
 
 PROBLEMS = "problems.txt"
-"""In the part that a node sends: what it could not collect."""
+"""The file in which a node lists the items that it could not collect."""
 NODE_S_MAX = 600
-"""A node that has not sent its part by then is left out."""
+"""The timeout for collecting one node's data. A slower node is omitted from the report."""
 
 
 @contextmanager
 def told_about(part: Path, tell: Callable[[str], None]) -> Iterator[None]:
-    """Say afterwards how much there is of a node, and how long that took."""
+    """On exit, report the number and size of the files collected in `part`, and the elapsed time."""
     began = time.monotonic()
     yield
     files = [path for path in part.rglob("*") if path.is_file()]
@@ -36,7 +36,7 @@ def told_about(part: Path, tell: Callable[[str], None]) -> Iterator[None]:
 
 
 def fetch(nodes: list[str], into: Path, request: ReportRequest, tell: Callable[[str], None]) -> list[str]:
-    """Put each node's directory into the report; returns what is missing, and how to have it."""
+    """Add each node's directory to the report. Return a message for each item that could not be collected."""
     if not nodes:
         return []
 
@@ -70,7 +70,10 @@ def _fetch(node: str, into: Path, request: ReportRequest) -> list[str]:
 
 
 def _stream(node: str, request: ReportRequest, file: BinaryIO) -> tuple[int, str]:
-    """Exit code and errors. Who names a user or options of ssh means ssh."""
+    """Write a node's archive to `file`, and return the exit status and error output.
+
+    Always use ssh if the request specifies a user or ssh options.
+    """
     if not request.user and not request.ssh_options:
         with suppress(NoWay):
             ran = through_cluster(node, _command(request), NODE_S_MAX, b"", file)
@@ -83,7 +86,7 @@ def _stream(node: str, request: ReportRequest, file: BinaryIO) -> tuple[int, str
 
 
 def _take_in(packed: Path, part: Path) -> list[str]:
-    """Put what a node sent in its place, whatever the node calls itself; returns what it could not collect."""
+    """Unpack a node's archive into the directory `part`, and return the problems that the node reported."""
     with tempfile.TemporaryDirectory(dir=part.parent, prefix=".part-") as place:
         unpack(packed, Path(place))
         sent = next(Path(place).iterdir(), None)

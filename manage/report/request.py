@@ -1,4 +1,4 @@
-"""What a report is to hold."""
+"""The options of `crm report`."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from msgspec import Struct
 
 
 class ReportRequest(Struct, frozen=True):
-    """A report that is asked for. Times are seconds since the epoch."""
+    """The period, nodes and contents of a report. Times are in seconds since the epoch."""
 
     destination: str
     since: int
     until: int
     nodes: tuple[str, ...] = ()
-    """Empty: all that the configuration has."""
+    """The nodes to include. Empty selects all configured nodes."""
     single: bool = False
     user: str = ""
     ssh_options: tuple[str, ...] = ()
@@ -24,9 +24,9 @@ class ReportRequest(Struct, frozen=True):
     replace: bool = False
     analysis: bool = True
     looked_for: str = ""
-    """Regular expression of lines that the analysis is to list."""
+    """A regular expression. The analysis lists the log lines that match it."""
     verbose: bool = False
     stream: bool = False
-    """Write this node's part as a tar file to standard output: how other nodes' parts are fetched."""
+    """Whether to write this node's data to standard output as a tar archive, for collection by another node."""
     for_crmsh: bool = False
-    """In the form that crmsh's own history reads."""
+    """Whether to use the format that upstream crmsh reads."""
