@@ -54,8 +54,10 @@ class ReplayedDecision:
         ends = {each.resource: each.destination for each in self.summary.resources}
         found = [step.text for step in planned_steps(self.summary) if step.subject not in self._twice]
         for name, nodes in self._twice.items():
-            plan = f"keep it on {ends[name]} alone" if ends.get(name) else "stop it" if name in ends else "leave it"
-            found.insert(0, f"{name} ran on {listed(nodes)} at once: {plan}")
+            plan = (
+                f"run it only on {ends[name]}" if ends.get(name) else "stop it" if name in ends else ("take no action")
+            )
+            found.insert(0, f"{name} was active on {listed(nodes)} at the same time: {plan}")
         return found
 
     def text(self, *, details: bool, scores: bool) -> str:

@@ -64,7 +64,7 @@ def gather(source: HistorySource, nodes: Iterable[str], since: int, until: int) 
     """
     asked = _ask_members(nodes, since) if source.live else None
     if asked is None:
-        asked = dict.fromkeys(nodes, "the cluster does not run here")
+        asked = dict.fromkeys(nodes, "the cluster is not running on the local node")
         asked |= {node.name: _in_files(node, since, is_live=source.live) for node in source.nodes}
     return together(asked, since, until)
 
@@ -78,7 +78,7 @@ def together(asked: Mapping[str, NodeIncidents | str], since: int, until: int) -
     missing = {node: each for node, each in asked.items() if isinstance(each, str)}
     if not accounts:
         whys = tuple(f"{node}: {why}" for node, why in missing.items())
-        raise Failure(exit_codes.NO_INPUT, "no node's incidents can be read", whys)
+        raise Failure(exit_codes.NO_INPUT, "cannot read the incident records of any node", whys)
     kept_since = min((each.since for each in accounts if each.since), default=until)
     found = merged((incident for each in accounts for incident in each.incidents), until)
     within = [each for each in found if each.began <= until and (each.ended or until) >= since]
@@ -110,7 +110,7 @@ def account_in(answer: bytes) -> NodeIncidents | str:
     try:
         return from_json(zlib.decompress(answer), NodeIncidents)
     except (zlib.error, msgspec.MsgspecError) as error:
-        return f"its answer can't be read: {error}"
+        return f"cannot decode the node's response: {error}"
 
 
 def _in_files(node: NodeLogs, since: int, *, is_live: bool) -> NodeIncidents | str:
@@ -137,17 +137,17 @@ def story(incident: Incident, now: int) -> str:
         together.setdefault(_fate(outage, incident.began, now), []).append(outage.service)
     clauses += [f"{listed(dict.fromkeys(names))} {fate}" for fate, names in together.items()]
     if not incident.outages and incident.ended:
-        clauses.append("no service was away")
-    left = f". Left to do then: {listed(incident.left)}" if incident.left else ""
+        clauses.append("no downtime")
+    left = f". Unresolved at the time: {listed(incident.left)}" if incident.left else ""
     return "; ".join(clauses) + (" (planned)" if incident.is_planned else "") + left
 
 
 def _fate(outage: Outage, began: int, now: int) -> str:
     away = bounds_in_words(*outage.bounds(0, now))
     if not outage.back_at:
-        return f"still away, for {away} so far"
-    end = f"on {listed(outage.nodes)}" if outage.nodes else "given up on request"
-    return f"{end} after {_span(outage.back_at - began)}, away for {away}"
+        return f"still down, for {away} so far"
+    end = f"running on {listed(outage.nodes)}" if outage.nodes else "stopped on request"
+    return f"{end} after {_span(outage.back_at - began)}, downtime {away}"
 
 
 def bounds_in_words(least_ms: float, most_ms: float) -> str:

@@ -78,7 +78,7 @@ class Telling:
         now = frozenset(_names(entry, "members"))
         before, self._members = self._members, now
         if before is None:
-            text = f"{listed(sorted(now))} {'are together' if len(now) > 1 else 'is alone'}"
+            text = f"Cluster members: {listed(sorted(now))}"
             self._others.append(Happening(entry.at, "node", text, "", (entry.node,), nodes=tuple(sorted(now))))
         for name in sorted(now - before) if before is not None else ():
             self._others.append(Happening(entry.at, "node", f"{name} has joined", "well", (entry.node,), nodes=(name,)))

@@ -82,7 +82,7 @@ def open_source(name: str) -> HistorySource:
     if path.is_dir():
         return HistorySource(str(path), _nodes_below(path, name))
     if not path.exists():
-        raise Failure(exit_codes.NO_SUCH, f"there is no report {name}: 'crm report {name}' makes one")
+        raise Failure(exit_codes.NO_SUCH, f"report {name} does not exist. To create it, run 'crm report {name}'")
     clear_up(None, "crm-history-")
     directory = WorkingDirectory(None, "crm-history-")
     try:
@@ -131,7 +131,8 @@ def _nodes_below(directory: Path, name: str) -> tuple[NodeLogs, ...]:
             return (_node_files(directory),)
         places = [each for place in places for each in _directories(place)]
     raise Failure(
-        exit_codes.DATA_ERROR, f"{name} is no report: no directory in it has {LOG_NAMES[0]} or {INPUTS}/ of a node"
+        exit_codes.DATA_ERROR,
+        f"{name} is not a cluster report: none of its directories contains {LOG_NAMES[0]} or {INPUTS}/",
     )
 
 
@@ -174,17 +175,23 @@ def unpack(path: Path, into: Path) -> None:
         with path.open("rb") as file:
             head = file.read(6)
         if head.startswith(_ZSTD):
-            raise Failure(exit_codes.DATA_ERROR, f"{path} is packed by zstd: 'tar xf' it, and name the directory")
+            raise Failure(
+                exit_codes.DATA_ERROR,
+                f"{path} is compressed with zstd, which is not supported. Run 'tar xf {path}' and specify "
+                "the resulting directory",
+            )
         for name, length, changed_at, content in _zipped(path) if head.startswith(_ZIP) else _tarred(path, head):
             size += length
             if size > UNPACKED_BYTES_MAX:
-                raise Failure(exit_codes.DATA_ERROR, f"{path} holds more than {UNPACKED_BYTES_MAX >> 30} GiB")
+                raise Failure(
+                    exit_codes.DATA_ERROR, f"cannot unpack {path}: its contents exceed {UNPACKED_BYTES_MAX >> 30} GiB"
+                )
             _write(into, name, changed_at, content)
     except (OSError, EOFError, tarfile.TarError, zipfile.BadZipFile, zlib.error, RuntimeError) as error:
         # RuntimeError: a zip file that needs a password, or a compression that Python lacks.
-        what = "is no packed report (tar or zip)"
+        what = "is not a report archive (tar or zip)"
         if head.startswith((_ZIP, *_COMPRESSED)):
-            what += ", or one that is cut short or damaged"
+            what += ", or is truncated or damaged"
         raise Failure(exit_codes.DATA_ERROR, f"{path} {what}: {error}") from None
 
 
@@ -212,7 +219,7 @@ def _write(into: Path, name: str, changed_at: float, content: IO[bytes]) -> None
     """Extract one regular file. Raises Failure if its path leads outside the directory `into`."""
     parts = PurePosixPath(name).parts
     if ".." in parts or name.startswith("/"):
-        raise Failure(exit_codes.DATA_ERROR, f"it holds a file outside of itself: {name}")
+        raise Failure(exit_codes.DATA_ERROR, f"the archive contains a path outside its own directory: {name}")
     target = into.joinpath(*parts)
     target.parent.mkdir(parents=True, exist_ok=True)
     with target.open("xb") as file:

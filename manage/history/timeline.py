@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 Kind = Literal["transition", "change", "failure", "fencing", "node", "trouble"]
 KINDS: dict[Kind, str] = {
-    "transition": "what the cluster did",
-    "change": "who changed what",
+    "transition": "cluster actions",
+    "change": "changes by users",
     "failure": "failed operations",
     "fencing": "fencing",
     "node": "nodes and quorum",

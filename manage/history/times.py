@@ -17,7 +17,7 @@ from cib.values.dates import DAY_S, day_of, fixed_zone, instant_at, is_time_alon
 from cib.values.scalars import ValueFormatError
 from ipc.digits import is_number
 
-EXPECTED = "a time such as 10:15, '2026-03-01 10:15', 'Mar 1 10:15', yesterday, or how long ago, such as 2h"
+EXPECTED = "a time such as 10:15, '2026-03-01 10:15', 'Mar 1 10:15' or yesterday, or an age such as 2h"
 _UNITS_S = {"s": 1, "m": 60, "h": 3600, "d": DAY_S, "w": 7 * DAY_S}
 _AGO = re.compile(r"-?(\d{1,9})\s*(s|sec|seconds?|m|mins?|minutes?|h|hours?|d|days?|w|weeks?)(?:\s+ago)?")
 MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")

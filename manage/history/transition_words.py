@@ -80,7 +80,7 @@ class Orders:
         done = (_clause(fate, names) for fate, names in together.items())
         said = ". ".join((*fenced, *done, *self.failures[:NAMED_MAX]))
         if not said and self._probed:
-            return f"Looked what runs on {listed(self._probed)}"
+            return f"Probed resources on {listed(self._probed)}"
         return said
 
 
@@ -88,7 +88,7 @@ def _fate(tasks: list[tuple[str, str]]) -> Fate:
     where = dict(tasks)
     started, stopped = where.get("start"), where.get("stop")
     if "migrate_from" in where and "migrate_to" in where:
-        return "Moved while running", where["migrate_to"], where["migrate_from"]
+        return "Live-migrated", where["migrate_to"], where["migrate_from"]
     if "promote" in where:
         return "Promoted", where.get("demote", ""), where["promote"]
     if started is not None and stopped is not None:

@@ -45,9 +45,9 @@ class LoggedRun(Struct):
     def result(self) -> str:
         """Describe how the transition ended."""
         if self.over is None:
-            return "its end is not in the log"
+            return "its outcome is not in the log"
         outcome = f"{self.outcome}: {self.abort_reason}" if self.abort_reason else self.outcome
-        left = f", {self.undone} {'actions were' if self.undone > 1 else 'action was'} not done" if self.undone else ""
+        left = f", {self.undone} {'actions were' if self.undone > 1 else 'action was'} not run" if self.undone else ""
         return f"{'failed' if self.orders.failures else outcome}{left}"
 
 
@@ -63,7 +63,7 @@ class PastTransition(Struct, frozen=True):
         if self.run is None:
             return "not in the log"
         if self.run.over is None:
-            return "not over, or its end is not in the log"
+            return "still running, or its outcome is not in the log"
         return f"{in_words(self.run.over - self.run.began)}, {self.run.result}"
 
     def told(self, plans: str) -> str:

@@ -61,9 +61,9 @@ class HistoryBrowser(Struct):
     @property
     def no_transitions(self) -> str:
         """The message to display if the period contains no transitions."""
-        text = f"no transitions from {self.frame_text}; 'limit' chooses another time frame"
+        text = f"no transitions from {self.frame_text}. Use 'limit' to select another period"
         if self.source.live:
-            text += "; what other nodes decided as DC is on them, and 'crm report' collects it"
+            text += ". Transitions are stored on the node that was DC; run 'crm report' to collect them from all nodes"
         return text
 
     @property
@@ -78,8 +78,8 @@ class HistoryBrowser(Struct):
             if name not in known:
                 raise Failure(
                     exit_codes.NO_SUCH,
-                    f"nothing of node '{name}' is in {self.source.name}{did_you_mean(name, known)}; "
-                    f"there is: {', '.join(known)}",
+                    f"history source {self.source.name} has no data for node "
+                    f"'{name}'{did_you_mean(name, known)}; available nodes: {', '.join(known)}",
                 )
         self.nodes = tuple(names)
 
@@ -131,7 +131,9 @@ class HistoryBrowser(Struct):
             if not inputs:
                 raise Failure(exit_codes.NO_SUCH, self.no_transitions)
             if len(inputs) <= int(word[1:] or 0):
-                raise Failure(exit_codes.NO_SUCH, f"there are only {len(inputs)} transitions: 'transitions' lists them")
+                raise Failure(
+                    exit_codes.NO_SUCH, f"there are only {len(inputs)} transitions. Use 'transitions' to list them"
+                )
             return inputs[int(word or 0) - 1]
         node, _, number = plain_name(word).rpartition(":")
         found = [
@@ -142,5 +144,7 @@ class HistoryBrowser(Struct):
             return found[0]
         if found:
             names = ", ".join(f"{kept.node}:{kept.name}" for kept in found)
-            raise Failure(exit_codes.MULTIPLE, f"'{word}' can be {names}: say which")
-        raise Failure(exit_codes.NO_SUCH, f"there is no transition '{word}': 'transitions' lists them")
+            raise Failure(exit_codes.MULTIPLE, f"transition '{word}' is ambiguous. Specify one of: {names}")
+        raise Failure(
+            exit_codes.NO_SUCH, f"there is no transition '{word}'. Use 'transitions' to list the available ones"
+        )

@@ -16,22 +16,22 @@ SHOWN_MAX = 20
 ALIKE_MAX = 5
 """The maximum number of lines per event name, so that a repeated event does not hide the others."""
 _KINDS = {
-    "operation.failed": "What agents said when they failed",
-    "action.lost": "Operations that failed",
+    "operation.failed": "Error output of agents",
+    "action.lost": "Failed operations",
     "fence.done": "Fencing",
     "fence.attempt_failed": "Fencing",
     "fence.confirmed": "Fencing",
-    "peer.lost": "Nodes that were lost",
-    "process.died": "Daemons that died",
+    "peer.lost": "Lost nodes",
+    "process.died": "Daemon failures",
     "quorum.changed": "Quorum",
 }
 _RESULTS = "result."
 """The prefix of the DC's operation result events. Failures are logged as warnings."""
 _ENDINGS = ("view.lost", "node.exit", "node.leaving")
-_LOOKED_FOR = "Lines that were looked for"
+_LOOKED_FOR = "Lines that match the search pattern"
 _ORDER = (
-    _LOOKED_FOR, "Split views", "Fencing", "Nodes that were lost", "Quorum", "Operations that failed",
-    "What agents said when they failed", "Daemons that died", "Errors", "Warnings",
+    _LOOKED_FOR, "Network partitions", "Fencing", "Lost nodes", "Quorum", "Failed operations",
+    "Error output of agents", "Daemon failures", "Errors", "Warnings",
 )  # fmt: skip
 
 
@@ -57,7 +57,7 @@ class Findings:
             self._watch_views(entry)
             kind = _KINDS.get(entry.event)
             if kind is None and entry.event.startswith(_RESULTS) and entry.level == "warning":
-                kind = "Operations that failed"
+                kind = "Failed operations"
             if kind is None and entry.level in ("error", "critical"):
                 kind = "Errors"
             if kind is None and entry.level == "warning":
@@ -68,7 +68,7 @@ class Findings:
                 self._add(_LOOKED_FOR, sentence, sentence)
             if kind is not None:
                 self._add(kind, sentence, entry.event)
-        self._end_split(last, "still so at the end")
+        self._end_split(last, "still partitioned at the end of the logs")
 
     def _add(self, kind: str, sentence: str, event: str) -> None:
         self._counts[kind] += 1
@@ -96,13 +96,13 @@ class Findings:
         if self._split is not None:
             began, sides = self._split
             how_long = remark or f"for {in_words(at - began)}"
-            self._add("Split views", f"{show_time(began, self._zone)} {sides}: {how_long}", "")
+            self._add("Network partitions", f"{show_time(began, self._zone)} {sides}: {how_long}", "")
             self._split = None
 
     def lines(self) -> list[str]:
         """Return the analysis as lines of text, with the most serious category first."""
         if not self._told:
-            return ["The logs tell of no failures, no fencing, no lost nodes and no errors."]
+            return ["The logs contain no failures, fencing, lost nodes or errors."]
         lines: list[str] = []
         for kind in _ORDER:
             if kind in self._told:

@@ -51,22 +51,24 @@ def fetch(nodes: list[str], into: Path, request: ReportRequest, tell: Callable[[
 
 def _fetch(node: str, into: Path, request: ReportRequest) -> list[str]:
     if "/" in node or node.startswith("."):
-        return [f"nothing of '{node}': that is no name of a node"]
+        return [f"cannot collect data from '{node}': invalid node name"]
     packed = into / f".{node}.tar"
     try:
         with packed.open("wb") as file:
             code, said = _stream(node, request, file)
         if code == 0:
             return [f"{node}: {problem}" for problem in _take_in(packed, into / node)]
-        why = (said.strip().splitlines() or [f"it ended with {code}"])[-1]
+        why = (said.strip().splitlines() or [f"the command exited with status {code}"])[-1]
     except subprocess.TimeoutExpired:
-        why = f"it took more than {NODE_S_MAX} s"
+        why = f"timed out after {NODE_S_MAX} s"
     except (OSError, Failure) as error:
         why = str(error)
     finally:
         packed.unlink(missing_ok=True)
     there = f"crm report -S -d -f @{request.since} -t @{request.until} /tmp/report"
-    return [f"nothing of {node}: {why}. On {node}: '{there}'; then put /tmp/report/{node} beside the others"]
+    return [
+        f"cannot collect data from {node}: {why}. Run '{there}' on {node}, then copy /tmp/report/{node} into the report"
+    ]
 
 
 def _stream(node: str, request: ReportRequest, file: BinaryIO) -> tuple[int, str]:
@@ -91,7 +93,7 @@ def _take_in(packed: Path, part: Path) -> list[str]:
         unpack(packed, Path(place))
         sent = next(Path(place).iterdir(), None)
         if sent is None or not sent.is_dir():
-            raise Failure(exit_codes.DATA_ERROR, "what it sent is no part of a report")
+            raise Failure(exit_codes.DATA_ERROR, "the node did not send a valid report archive")
         sent.replace(part)
     told = part / PROBLEMS
     return told.read_text(encoding="utf-8").splitlines() if told.is_file() else []
