@@ -1,14 +1,14 @@
-"""Rehearsing a loss before it happens, on paper: the cluster is never touched.
+"""Predicts the effects of failures by simulation. Only the live drill, a subpackage, changes the cluster.
 
-| module | what |
+| Module | Purpose |
 |---|---|
-| `rehearsal` | what the policy engine decides when nodes are lost, until it has nothing left to do |
-| `evidence` | what it can't know: earlier starts, answers of devices, links, replicas |
-| `votes` | whether those who are left have quorum |
-| `durations` | how long it takes to notice a loss, to fence, and to start |
-| `forecast` | all that together, a row for each loss, the worst first |
-| `advice` | what to do about a row that is not well |
-| `text` | that in words |
-| `worsening` | what is worse than at the last nightly drill, and which change made it so |
-| `random_drill`, `random_messages`, `random_text` | random faults in the simulator, which is a program of its own |
+| `rehearsal` | runs the scheduler after a simulated node loss until the cluster is stable |
+| `evidence` | collects past starts, fencing tests, link states and replication states |
+| `votes` | computes whether the surviving nodes have quorum |
+| `durations` | estimates the time for failure detection, fencing and operations |
+| `forecast` | combines these into one prediction per failure scenario |
+| `advice` | provides the advice for scenarios with problems |
+| `text` | formats the predictions |
+| `worsening` | finds regressions since the last nightly drill, and their causes |
+| `random_drill`, `random_messages`, `random_text` | inject random faults in a separate simulator process |
 """

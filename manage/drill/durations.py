@@ -1,4 +1,4 @@
-"""How long things would take, by how long they took last and by what is configured."""
+"""Estimates the duration of recovery actions from past operations and from the configuration."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from stonith.events import DevicesChanged
 
 
 class Durations:
-    """All are milliseconds. What was never seen takes no time."""
+    """Estimates durations in milliseconds. An operation that was never observed is estimated as 0."""
 
     def __init__(self, in_status: Iterable[Timed], evidence: Evidence, fencing: DevicesChanged) -> None:
         self._evidence, self._fencing = evidence, fencing
@@ -29,36 +29,40 @@ class Durations:
             self._longest[key] = max(each.took_ms, self._longest.get(key, 0))
 
     def last(self, resource: str, node: str, task: str) -> Timed | None:
-        """The newest such operation that succeeded."""
+        """Return the most recent successful run of an operation on a node, if any."""
         return self._last.get((resource, node, task))
 
     def until_acting(self, *, remote: bool, fences: bool) -> int:
-        """From the loss of a member, or of a remote node, until the cluster does something about it."""
+        """Return the time from the failure of a member or remote node until recovery begins."""
         deadtime, grace = self._evidence.deadtime_ms, self._evidence.stop_grace_ms
         if not remote:
             return deadtime + (0 if fences else grace)
-        sought = 2 * silence_ms(deadtime)  # it is silent, and then all members knock
+        sought = 2 * silence_ms(deadtime)  # The connection times out, and then all members probe the node.
         return sought if fences else sought + emptied_ms(deadtime, grace)
 
     def connection_attempts(self, members: int) -> int:
-        """Return how long so many members take to try, one after another, to connect to a dead remote node."""
+        """Return how long it takes for `members` nodes to try in turn to connect to a dead remote node."""
         return members * silence_ms(self._evidence.deadtime_ms)
 
     def of(self, action: Action) -> int:
-        """An operation takes as long as on that node, else as on the slowest one."""
+        """Estimate an action's duration from its last run on the same node, or else from the slowest other node."""
         node = action.node_name or ""
         if is_fencing(action):
             return self._of_fencing(node, 1000 * (leading_integer(meta(action, "priority_fencing_delay")) or 0))
         if action.kind != RSC_OP or action.resource is None:
             return 0
         name = base_name(action.resource.id)
-        task = "stop" if action.task == "demote" else action.task  # demotions are not kept
+        task = "stop" if action.task == "demote" else action.task  # Demote times are not recorded.
         there = self.last(name, node, task)
         took = there.took_ms if there is not None else self._longest.get((name, task), 0)
         return took + (0 if action.task == "monitor" else leading_integer(meta(action, "start_delay")) or 0)
 
     def _of_fencing(self, node: str, spared_ms: int) -> int:
-        """As long as the last one took, but no less than the delays of today and the device's last answer."""
+        """Estimate the time to fence a node.
+
+        Use the duration of its last fencing, or the configured delays plus the device's last response time if that is
+        longer.
+        """
         devices = single_devices(node, self._fencing.devices)
         if not devices:
             return self._fencing.watchdog_ms
@@ -70,7 +74,7 @@ class Durations:
 
 
 def _delay_ms(device: Device, node: str) -> int:
-    """Half of what is left to chance, and the `delay` that most agents have themselves."""
+    """Return a device's average fencing delay, including the agent's own `delay` parameter."""
     base = device.delay_base_ms(node)
     longest = max(base, interval_ms_or(device.parameters.get("pcmk_delay_max")))
     return (base + longest) // 2 + interval_ms_or(device.parameters.get("delay"))

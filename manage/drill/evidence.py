@@ -1,4 +1,7 @@
-"""What a forecast needs and no policy engine knows. It tells how things were, and so makes nothing certain."""
+"""Collects the observations that a failover prediction needs in addition to the CIB.
+
+They describe the past, so they guarantee nothing about a future failover.
+"""
 
 from __future__ import annotations
 
@@ -33,29 +36,29 @@ from manage.status.model import FencingView
 
 
 class Evidence(Struct, frozen=True):
-    """All is empty for a file."""
+    """Observations from a running cluster. All fields are empty if the CIB comes from a file."""
 
     starts: tuple[Starts, ...] = ()
-    """As each member has seen them."""
+    """The past resource operations that each member has recorded."""
     checks: tuple[FencingChecked, ...] = ()
-    """The last answers of the devices to each member."""
+    """The result of each member's last fencing device test."""
     fencings: tuple[FencingView, ...] = ()
-    """The newest first."""
+    """The fencing history, newest first."""
     messaging: Status | None = None
     deadtime_ms: int = 0
-    """0: it is not known."""
+    """The deadtime, or 0 if it is unknown."""
     stop_grace_ms: int = 0
     arbiter: str = ""
-    """On Corosync: the host of the quorum device."""
+    """The host of the arbiter or, with Corosync, of the quorum device."""
     is_arbiter_silent: bool = False
     votes: Votes | None = None
-    """None: counted as by our own engine, which on Corosync means that its file was not read."""
+    """Corosync's quorum rules. None if the native stack is used or corosync.conf could not be read."""
     readings: tuple[Reading, ...] = ()
-    """What the instances of replicated databases report about themselves."""
+    """The replication states that the database instances report."""
 
 
 def gather(backend: Backend, *, replication: bool = True) -> Evidence:
-    """Ask the members what they know already; no device is asked. What one does not tell is left out."""
+    """Collect the members' recorded observations, without contacting any fencing device. Skip failed queries."""
     if not backend.live:
         return Evidence()
     client = backend.client()
@@ -93,7 +96,7 @@ def _ask(member: str) -> Iterator[Starts | FencingChecked]:
 
 
 def with_ha_cf(evidence: Evidence) -> Evidence:
-    """With what this node's ha.cf says, and its corosync.conf where that is the engine."""
+    """Add the settings from the local ha.cf, and from corosync.conf if the cluster uses Corosync."""
     config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
     if config is None:
         return evidence
@@ -114,7 +117,7 @@ def with_ha_cf(evidence: Evidence) -> Evidence:
     evidence = replace(evidence, deadtime_ms=status.deadtime_ms, votes=votes, arbiter=arbiter)
     try:
         counted = library.within(_counted)
-    except library.CorosyncError:  # it answers only root, and whom its files name
+    except library.CorosyncError:  # Corosync accepts only root and the users that its configuration allows.
         return evidence
     is_silent = bool(votes.device) and library.VoteFlag.QDEVICE_CAST_VOTE not in counted.flags
     return replace(evidence, votes=replace(votes, expected=counted.expected), is_arbiter_silent=is_silent)
@@ -126,7 +129,7 @@ def _counted() -> library.Votes:
 
 
 def in_status(document: Document) -> Iterator[Timed]:
-    """The operations that the status still has."""
+    """Yield the timing of the successful operations in the CIB's status section."""
     status = document.section("status")
     wanted = " or ".join(f"@operation='{task}'" for task in TASKS)
     for state in status.iterchildren("node_state") if status is not None else ():

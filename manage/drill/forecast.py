@@ -1,4 +1,7 @@
-"""What each loss would lead to. Places are the policy engine's word; all else is what was seen before."""
+"""Predicts the effect of losing each node, pair of nodes, link, fencing device or arbiter.
+
+Resource placement comes from the scheduler. All other values are estimates from past observations.
+"""
 
 from __future__ import annotations
 
@@ -37,24 +40,24 @@ from pengine.unpack import unpack
 from stonith.coverage import out_of_reach
 
 PAIRS_UP_TO = 8
-"""With more nodes pairs are left out unless they are asked for: 32 have 496."""
+"""The largest cluster for which pairs of nodes are simulated by default. 32 nodes have 496 pairs."""
 EXPLAINED_MAX = 5
-"""For so many of the services that one loss leaves down the reason is looked for."""
+"""The maximum number of unrecovered services per scenario for which the cause is determined."""
 LEVELS = (WRONG, RISK, WELL)
 
 Trouble = tuple[str, Remedy]
-"""A remark, and what mends it."""
+"""A description of a problem and the advice that resolves it."""
 Kind = Literal["node", "pair", "link", "device", "arbiter"]
 
 
 class Arrival(Struct, frozen=True):
-    """A primitive comes up on a node."""
+    """A predicted start or promotion of a primitive on a node."""
 
     resource: str
     node: str
     task: str
     last_at: int
-    """When it did so there last, in seconds since the epoch; 0: that was never seen."""
+    """When this operation last succeeded on the node, in seconds since the epoch. 0 if it was never observed."""
     took_ms: int
     replica: str = ""
     """For a promotion: the evidence about the instance's data, or the reason why there is none."""
@@ -65,47 +68,50 @@ class Arrival(Struct, frozen=True):
 
 
 class Fate(Struct, frozen=True):
-    """What becomes of a service that a loss interrupts."""
+    """The predicted outcome for a service that a failure affects."""
 
     service: str
     before: tuple[str, ...]
     after: tuple[str, ...]
-    """Empty: it stays down."""
+    """The nodes that run the service after recovery. Empty if it stays down."""
     away_ms: int
-    """By the times of earlier operations; those that were never seen count as none."""
+    """The estimated downtime. Operations that were never observed count as 0."""
     arrivals: tuple[Arrival, ...] = ()
     why: str = ""
-    """It stays down."""
+    """The reason why the service stays down."""
     hosts: dict[str, str] = {}
-    """Of the nodes in `after` that are containers of a bundle: where these are then."""
+    """The predicted host of each bundle node in `after`."""
     kept: tuple[str, ...] = ()
     """The nodes in `after` on which the service runs without interruption."""
 
 
 class Loss(Struct, frozen=True):
-    """One row."""
+    """The prediction for one failure scenario, which is one row of the drill's table."""
 
     kind: Kind
     names: tuple[str, ...]
     level: str
-    """wrong: a service stays down; risk: something speaks against it, or the next loss is one too many."""
+    """`wrong` if a service stays down, `risk` if recovery is uncertain or no redundancy remains, otherwise `well`."""
     fates: tuple[Fate, ...] = ()
     fenced: tuple[str, ...] = ()
     device: str = ""
-    """Whether those that would fence have answered: answered, failed, not asked, none; empty: none is needed."""
+    """The last test result of the required fencing devices: `answered`, `failed`, `not asked`, `watchdog` or `none`.
+
+    Empty if no fencing is needed.
+    """
     device_at: int = 0
-    """When, in seconds since the epoch."""
+    """The time of the last fencing device test, in seconds since the epoch."""
     remarks: tuple[str, ...] = ()
     mends: tuple[str, ...] = ()
-    """Never empty where it is not well."""
+    """The advice as text. It is never empty unless the level is `well`."""
     going_on: tuple[Fate, ...] = ()
-    """Clones that are not interrupted, and of which instances start or stop on the nodes that are left."""
+    """The clones that remain available while their instances start or stop on the surviving nodes."""
     remedies: tuple[Remedy, ...] = ()
     """The advice of `mends`, with its commands as separate fields."""
 
     @property
     def title(self) -> str:
-        """`n1`, `n1 + n2`, `link eth0`."""
+        """The name of the scenario, such as `n1`, `n1 + n2` or `link eth0`."""
         return " + ".join(self.names) if self.kind in ("node", "pair") else f"{self.kind} {self.names[0]}"
 
     @property
@@ -115,23 +121,26 @@ class Loss(Struct, frozen=True):
 
 
 class Forecast(Struct, frozen=True):
-    """All losses, the worst first; those of two nodes behind the single ones that are not well."""
+    """The predictions for all failure scenarios, worst first.
+
+    Problems with single failures precede those with pairs.
+    """
 
     state: str
-    """The version of the CIB that it is of."""
+    """The version of the CIB on which the predictions are based."""
     at: int
     losses: tuple[Loss, ...]
     starts_since: int
-    """From when on starts are known; 0: only those that the status has."""
+    """The time since which resource starts have been recorded, or 0 if only the CIB status was available."""
     left_out: tuple[str, ...]
-    """What was not looked at, in sentences."""
+    """Notes on the aspects that the predictions do not cover."""
 
 
 class Forecaster:
-    """For one document."""
+    """Predicts the effects of failures for one CIB."""
 
     def __init__(self, document: Document, evidence: Evidence, now: int) -> None:
-        """Raises Failure where the document can't be decided about."""
+        """Prepare the simulation. Raises Failure if the scheduler cannot process the CIB."""
         self._document, self._evidence, self._now = document, evidence, now
         options = cluster_options(document)
         try:
@@ -145,11 +154,11 @@ class Forecaster:
         self._voters = [node.name for node in cluster.nodes if not node.is_remote_kind]
         self._votes = evidence.votes or Votes()
         self._arbiter = "" if evidence.is_arbiter_silent else evidence.arbiter
-        """That can be counted on."""
+        """The name of the arbiter, or an empty string if there is none or it is not responding."""
         if evidence.is_arbiter_silent:
             self._votes = self._votes.without_device(self._voters)
         self.nodes = [node.name for node in cluster.nodes if node.online and not node.is_guest]
-        """Those that can be lost."""
+        """The online cluster and remote nodes, whose failure is simulated."""
         self.guests = [node.name for node in cluster.nodes if node.online and node.is_guest]
         """Guest and bundle nodes. They have no row, but `of_nodes` accepts them."""
         self.replicas = judge_replicas(list(running_instances(cluster)), evidence.readings)
@@ -164,7 +173,7 @@ class Forecaster:
         self._unreached = self._unreached_without(()) if self._fences else []
 
     def forecast(self, *, pairs: bool | None = None) -> Forecast:
-        """`pairs` None: where the cluster is small."""
+        """Predict all failure scenarios. If `pairs` is None, include pairs of nodes only for a small cluster."""
         left_out = list(self._left_out())
         losses = [self.of_nodes(name) for name in self.nodes]
         if pairs or (pairs is None and len(self.nodes) <= PAIRS_UP_TO):
@@ -191,7 +200,7 @@ class Forecaster:
     # nodes
 
     def of_nodes(self, *lost: str) -> Loss:
-        """Nodes lose their power at the same moment, and stay off."""
+        """Predict the outcome if the given nodes lose power at the same time and stay off."""
         left = [name for name in self._members if name not in lost]
         if not left:
             fates = tuple(Fate(each.name, each.nodes, (), 0, why="no member is left") for each in self._served)
@@ -204,7 +213,7 @@ class Forecaster:
         return self.rehearsal.lose(lost, self._durations.of, quorate=quorate, unfenceable=self._unfenceable(lost))
 
     def keeps_quorum(self, *lost: str) -> bool:
-        """Whether the other members have it without these nodes."""
+        """Return whether the remaining members have quorum without the given nodes."""
         return self._has_quorum([name for name in self._members if name not in lost])
 
     def _has_quorum(self, left: Collection[str]) -> bool:
@@ -213,7 +222,7 @@ class Forecaster:
         return self._votes.suffice(left, self._members, self._voters)
 
     def _more_nodes(self, lost: int) -> Remedy:
-        """What would leave enough members when so many are lost."""
+        """Return advice that would let the cluster keep quorum after `lost` members fail."""
         if away := [name for name in self._voters if name not in self._members]:
             return advise(f"Bring {some(away)} back into the cluster", "crm cluster start", on=", ".join(away))
         if self._evidence.is_arbiter_silent and self._evidence.votes is not None:
@@ -252,7 +261,7 @@ class Forecaster:
         return _advised(loss, ways)
 
     def _standstills(self, lost: Collection[str], unfenced: list[str], ending: Ending) -> Iterator[Trouble]:
-        """What keeps everything from being recovered."""
+        """Yield the problems that block all recovery: nodes that cannot be fenced, and loss of quorum."""
         if unfenced:
             yield (
                 f"nothing can fence {some(unfenced)}: the cluster waits until somebody says that it is off",
@@ -262,7 +271,7 @@ class Forecaster:
             yield "the nodes that are left have no quorum", self._more_nodes(len(set(lost) & set(self._members)))
 
     def _dangers(self, lost: Collection[str], ending: Ending, fates: list[Fate], device: str) -> Iterator[Trouble]:
-        """What speaks against that which the policy engine decides."""
+        """Yield the risks of the scheduler's recovery plan, such as overload or promotion of an outdated replica."""
         if others := [name for name in ending.fenced if name not in lost]:
             mend = advise(f"Allow the resources that {some(others)} depends on to run on another node")
             if not ending.quorate:
@@ -286,7 +295,9 @@ class Forecaster:
                 )
 
     def _fates(self, lost: Collection[str], ending: Ending) -> tuple[list[Fate], list[Fate]]:
-        """Of the services that are interrupted, and of those that go on with other instances than are left."""
+        """Return the outcomes of the interrupted services, and of the clones that stay available with changed
+        instances.
+        """
         deeds: dict[str, list[Deed]] = {}
         for deed in ending.deeds:
             deeds.setdefault(self._part_of.get(deed.resource, deed.resource), []).append(deed)
@@ -309,7 +320,7 @@ class Forecaster:
             after = tuple(sorted(nodes, key=node_name_key))
             containers = {name: self._containers[name] for name in after if name in self._containers}
             hosts = {name: min(ending.places.of(each, promoted=False), default="") for name, each in containers.items()}
-            # A container is the same node on any host, and may never have been started on this one.
+            # A bundle node keeps its name on any host, but its container may never have run on the new host.
             risen = (*(containers.values() if hit else ()), *(part.name for part in hit))
             rising = (deed for name in risen for deed in deeds.get(name, ()) if deed.task in RISING)
             arrivals = tuple(dict.fromkeys(self._arrival(deed, ending) for deed in rising))
@@ -362,7 +373,10 @@ class Forecaster:
             yield replace(fate, why=why)
 
     def _why_unpromoted(self, part: ServicePart, ending: Ending) -> tuple[str, list[Remedy]] | None:
-        """Where no instance that is left is fit for it. These rest, and so are in no decision that could tell."""
+        """Return the reason and advice if no surviving instance can be promoted.
+
+        The scheduler creates no actions for these instances, so its output does not explain this case.
+        """
         left = sorted(ending.places.of(part.name, promoted=False))
         if not (part.promoted and left):
             return None
@@ -375,7 +389,7 @@ class Forecaster:
         ]
 
     def _overloaded(self, ending: Ending) -> Iterator[Trouble]:
-        """Where the policy engine is not to heed utilization it fills a node beyond what that has."""
+        """Yield the nodes whose capacity would be exceeded because the placement strategy ignores utilization."""
         if self._cluster.options.placement_strategy != "default":
             return
         targets = {deed.node for deed in ending.deeds if deed.task in RISING}
@@ -392,7 +406,7 @@ class Forecaster:
                 )
 
     def _answers(self, fenced: Collection[str], lost: Collection[str]) -> tuple[str, int]:
-        """What the devices have told the nodes that are left."""
+        """Return the result and time of the surviving nodes' last test of the devices that fence `fenced`."""
         targets = [name for name in fenced if devices_for(self._fencing, name)]
         if not targets:
             return ("watchdog" if fenced else ""), 0
@@ -405,7 +419,7 @@ class Forecaster:
             return "not asked", 0  # a device was added or changed after the last test
         return "failed" if failed else "answered", max(each.checked_at for each in checks)
 
-    # all else
+    # fencing devices, links and the arbiter
 
     def _unfenceable(self, lost: Collection[str]) -> list[str]:
         """Return the nodes that the survivors cannot fence. Not every quorate partition can rely on watchdogs."""
@@ -435,7 +449,7 @@ class Forecaster:
             yield _troubled(Loss("device", (device.id,), WELL, device=said, device_at=at), RISK, troubles)
 
     def _of_links(self) -> Iterator[Loss]:
-        """As this node hears the others. Lines of ha.cf with one interface fail together."""
+        """Predict the failure of each link, as seen from the local node. Links on the same interface fail together."""
         status = self._evidence.messaging
         heard: dict[str, set[str]] = {}
         for link in status.links if status is not None else ():
@@ -454,7 +468,7 @@ class Forecaster:
             yield replace(found, kind="link", names=(name,))
 
     def _split(self, cut: list[str], mend: Remedy) -> Loss:
-        """These members live on, and hear neither this node nor, for all that is known here, each other."""
+        """Predict a network partition in which the `cut` members keep running, each isolated from all other nodes."""
         near = [name for name in self._members if name not in cut]
         policy = self._cluster.quorum_policy
         if sum(self._has_quorum(side) for side in (near, *([name] for name in cut))) > 1:
@@ -477,9 +491,13 @@ class Forecaster:
         return _troubled(found, RISK, [(remark, mend)])
 
     def _without_quorum(self, sides: list[list[str]]) -> Loss:
-        """Each side decides by itself. What has to wait for a stop on another one, which nobody can fence, runs on."""
+        """Predict a network partition in which no side has quorum, by simulating each side separately.
+
+        A resource keeps running if its stop must wait for a stop on another side, because that side cannot be fenced.
+        """
         policy = self._cluster.quorum_policy
-        if policy == "ignore" or (sides[1:] and len(self._members) > PAIRS_UP_TO):  # a whole decision for each side
+        # Each side needs a full scheduler run, which is too slow in a large cluster.
+        if policy == "ignore" or (sides[1:] and len(self._members) > PAIRS_UP_TO):
             return Loss("link", (), WELL if policy in ("ignore", "freeze") else WRONG)
         with paused_collector():
             lost = ([name for name in self._members if name not in side] for side in sides)
@@ -487,7 +505,10 @@ class Forecaster:
         return Loss("link", (), WRONG if any(not each.after for each in fates) else WELL, tuple(fates))
 
     def _race(self, mend: Remedy) -> Loss:
-        """Of two nodes, or with a quorum device, any part may be the one that goes on: no place is foretold."""
+        """Assess a network partition that either side could win, as with two nodes or a quorum device.
+
+        Resource placement is not predicted.
+        """
         loss, lose = Loss("link", (), WELL), "the nodes lose each other, and"
         if self._fences and all(name in self._unreached for name in self._members):
             remark = f"{lose} neither can have the other fenced: nothing is recovered until somebody acts"
@@ -539,13 +560,13 @@ def promotion_risk(fate: Fate, promotion: Arrival) -> Trouble:
 
 
 def _advised(loss: Loss, remedies: Iterable[Remedy]) -> Loss:
-    """Return the loss with this advice before its own."""
+    """Return the scenario with `remedies` prepended to its advice."""
     every = tuple(dict.fromkeys((*remedies, *loss.remedies)))
     return replace(loss, remedies=every, mends=tuple(each.text for each in every))
 
 
 def _troubled(loss: Loss, level: str, troubles: list[Trouble]) -> Loss:
-    """With these before what it has, and no better than `level`, unless there are none."""
+    """Return the scenario with `troubles` prepended and, if there are any, its severity raised to at least `level`."""
     if not troubles:
         return loss
     remarks, mends = zip(*troubles, strict=True)
@@ -557,14 +578,14 @@ def _troubled(loss: Loss, level: str, troubles: list[Trouble]) -> Loss:
 
 
 def _away_ms(hit: list[ServicePart], ending: Ending, deeds: dict[str, list[Deed]], unnoticed_ms: int) -> int:
-    """From when the first of these parts has no instance at work until the last has one again."""
+    """Return the downtime, from when the first affected part of a service stops until the last one has recovered."""
     went, back = [], 0
     for part in hit:
         done = deeds.get(part.name, [])
         if ending.gone.issuperset(part.nodes):
             went.append(-unnoticed_ms)
         elif any(deed.task == "migrate_from" for deed in done):
-            continue  # clients notice nothing of it
+            continue  # A live migration causes no downtime.
         else:
             went.append(min((deed.began for deed in done if deed.task in ("stop", "demote")), default=0))
         tasks = ("promote",) if part.promoted else ("start", "migrate_from")
@@ -582,13 +603,13 @@ def _untouched(part: ServicePart, ending: Ending, deeds: Iterable[Deed]) -> set[
 
 
 def _why_down(part: ServicePart, ending: Ending) -> tuple[str, list[Remedy]]:
-    """The reason and the ways out, without what only says that the lost nodes are lost."""
+    """Return why a part of a service stays down, and the advice. Omit reasons that only concern the failed nodes."""
     for cluster in reversed(ending.decisions):
         try:
             views = explain(cluster, part.name).parts
         except NothingToExplain:
             continue
-        for view in sorted(views, key=lambda each: not each.target):  # the instance that is lost tells least
+        for view in sorted(views, key=lambda each: not each.target):  # Unplaced instances are the least informative.
             if causes := [each for each in _causes(view, promoted=part.promoted) if each.node not in ending.gone]:
                 view = replace(view, causes=causes)
                 return because(view), ways_out(view)
@@ -596,7 +617,7 @@ def _why_down(part: ServicePart, ending: Ending) -> tuple[str, list[Remedy]]:
 
 
 def _causes(view: PartView, *, promoted: bool) -> list[Reason]:
-    """Why it does not do its work, which for one that has a node is not why it has that node."""
+    """Return the reasons why an instance cannot be placed or, if it has a node, cannot be started or promoted."""
     if impossible := next((each.impossible for each in view.actions if each.impossible and view.target), None):
         return impossible
     return [view.promotion] if promoted and view.promotion and view.target else view.causes
@@ -609,6 +630,6 @@ def _rank(loss: Loss) -> tuple[bool, bool, int, int, bool, int]:
 
 
 def some(names: Iterable[str], most: int = 3) -> str:
-    """`a, b, c and 7 more`."""
+    """Join up to `most` names and count the rest, as in `a, b, c and 7 more`."""
     every = list(names)
     return ", ".join(every[:most]) + (f" and {len(every) - most} more" if len(every) > most else "")

@@ -1,4 +1,4 @@
-"""A random drill: what the simulator is given, its process, and the sum of what it finds."""
+"""Runs the simulator process for `crm cluster drill --random` and aggregates its findings."""
 
 from __future__ import annotations
 
@@ -20,23 +20,23 @@ from manage.ground.failure import Failure
 
 PROGRAM = "lab.drill"
 SEEDS = 1_000_000
-"""The first one is drawn from below this."""
+"""The exclusive upper bound for the randomly chosen first seed."""
 
 
 class Found(Struct):
-    """Findings that are alike."""
+    """A group of findings with the same kind and cause."""
 
     finding: Finding
-    """That with the fewest faults, and of these the shortest chain."""
+    """The simplest example, which has the fewest faults and then the fewest events."""
     seed: int
-    """Which shows it."""
+    """The seed that reproduces the example."""
     seeds: int
-    """How many had one."""
+    """The number of seeds that produced such a finding."""
     subjects: list[str]
 
 
 class Tally(Struct):
-    """All seeds so far."""
+    """The aggregated results of all seeds that have been simulated so far."""
 
     first_seed: int
     played: tuple[str, ...] = ()
@@ -45,12 +45,12 @@ class Tally(Struct):
     lasted_ms: int = 0
     faults: Counter[str] = msgspec.field(default_factory=Counter)
     absent: dict[str, str] = {}
-    """The services that came up in no seed, each with the reason."""
+    """For each service that failed to start in every seed, the reason."""
     found: list[Found] = []
-    """The worst first."""
+    """The groups of findings, worst first."""
 
     def take(self, answer: Model | Played) -> None:
-        """Add an answer of the simulator."""
+        """Add one message from the simulator to the results."""
         if isinstance(answer, Model):
             self.played, self.left_out = answer.played, answer.left_out
             return
@@ -71,23 +71,23 @@ class Tally(Struct):
 
 
 def _length(finding: Finding) -> tuple[int, int]:
-    """A cluster's first start is no fault, and tells less than one does."""
+    """Return a sort key that prefers examples with few faults. An example without any fault is less informative."""
     return sum(each.is_fault for each in finding.chain) or len(KINDS), len(finding.chain)
 
 
 def fencing_times(evidence: Evidence) -> dict[str, int]:
-    """By node, how long its last fencing by a device took, in milliseconds."""
+    """Return the duration of each node's last fencing by a device, in milliseconds."""
     done = (each for each in reversed(evidence.fencings) if each.has_fenced and each.device)
     return {each.target: (each.when - each.asked) * 1000 for each in done if 0 < each.asked <= each.when}
 
 
 def play(request: Request) -> Generator[Model | Played, None, None]:
-    """The simulator's answers, as they come. It ends with this iterator. Raises Failure."""
+    """Start the simulator and yield its messages. Closing the generator kills the process. Raises Failure."""
     command, environment = module_command(PROGRAM)
     decoder = msgspec.json.Decoder(Answer)
     with (
         tempfile.TemporaryFile() as complaints,
-        # In a session of its own, since Ctrl-C is for the one who sums up.
+        # Use a new session, so that Ctrl-C reaches only this process, which then prints the summary.
         subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=complaints, env=os.environ | environment,
             start_new_session=True,

@@ -1,7 +1,7 @@
-"""What the shell and the program of a random drill (`lab.drill`) tell each other, as lines of JSON.
+"""The JSON messages between the shell and the simulator process of a random drill (`lab.drill`).
 
-The simulator is a shell over the cores of all daemons, which no tool may import. So it runs in a process of its own.
-That gets all that it needs in one `Request`, and asks nobody.
+The simulator runs the cores of all daemons, which tools must not import, so it is a separate process. It receives all
+its input in one `Request` and never contacts the cluster.
 """
 
 from __future__ import annotations
@@ -16,75 +16,77 @@ Kind = Literal["twice", "both fenced", "down", "unnoticed", "restless", "timeout
 KINDS: tuple[Kind, ...] = (
     "twice", "both fenced", "down", "unnoticed", "restless", "timeout", "order", "restart", "defect",
 )  # fmt: skip
-"""The worst first."""
+"""The kinds of finding, worst first."""
 
 
 class Request(Struct, frozen=True):
-    """Play seeds from `seed` on, until `hours` of the cluster's time have passed; at least one."""
+    """A request to simulate consecutive seeds, starting at `seed`, for `hours` of simulated time (at least
+    one seed).
+    """
 
     cib: bytes
     now: int
-    """In seconds since the epoch."""
+    """The current time, in seconds since the epoch."""
     seed: int
     hours: float = 0
     ha_cf: bytes = b""
     corosync_conf: str = ""
     operations: tuple[Timed, ...] = ()
-    """Beside those that the status has."""
+    """Observed operation durations, in addition to those in the CIB status."""
     fencings_ms: dict[str, int] = {}
-    """By node: how long its last fencing took, with the delay."""
+    """The duration of each node's last fencing, including delays."""
 
 
 class Model(Struct, frozen=True, tag=True):
-    """The first answer."""
+    """The simulator's first message, which describes the simulated cluster."""
 
     played: tuple[str, ...]
-    """With what, in sentences."""
+    """Descriptions of the settings that are simulated."""
     left_out: tuple[str, ...]
-    """What is not played, or not as it is."""
+    """Descriptions of the features that are omitted or simplified."""
 
 
 class Unplayable(Struct, frozen=True, tag=True):
-    """The only answer."""
+    """The simulator's only message if it cannot simulate the configuration."""
 
     text: str
 
 
 class Event(Struct, frozen=True):
-    """A link of a chain."""
+    """One event in a simulated run."""
 
     at_ms: int
-    """Since the first fault."""
+    """The time since the first fault."""
     text: str
     resource: str = ""
     is_fault: bool = False
 
 
 class Finding(Struct, frozen=True):
-    """What should not have happened. Two with the same kind and cause are alike."""
+    """A problem that occurred in the simulation. Findings with the same kind and cause are grouped."""
 
     kind: Kind
     cause: str
     subject: str
-    """The service, resource or node that it happened to."""
+    """The affected service, resource or node."""
     text: str
     mends: tuple[str, ...] = ()
     chain: tuple[Event, ...] = ()
-    """From a cluster at rest to it, without what was done to resources that it has nothing to do with."""
+    """The events that led from a stable cluster to the problem, without those of unrelated resources."""
 
 
 class Played(Struct, frozen=True, tag=True):
-    """What came of one seed."""
+    """The result of simulating one seed."""
 
     seed: int
     lasted_ms: int
     faults: tuple[str, ...]
-    """Their kinds."""
+    """The kind of each injected fault."""
     findings: tuple[Finding, ...]
     absent: dict[str, str]
-    """The services that did not come up before any fault, each with the reason."""
+    """For each service that failed to start before the first fault, the reason."""
     chains: tuple[tuple[Event, ...], ...] = ()
-    """All that happened, where only this seed was asked for."""
+    """All events of the run. Included only if a single seed was requested."""
 
 
 Answer = Model | Unplayable | Played

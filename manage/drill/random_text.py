@@ -1,4 +1,4 @@
-"""What a random drill has found, in words."""
+"""Formats the results of a random drill as text."""
 
 from __future__ import annotations
 
@@ -11,11 +11,14 @@ from manage.ground.durations import in_words
 
 CHAIN_MAX = 24
 _BEGINNING = 8
-"""Of a longer chain so many events are told from its begin, the others from its end."""
+"""The number of initial events shown when a long sequence is shortened. The rest are taken from its end."""
 
 
 def report(tally: Tally, seed: Played | None = None) -> Iterator[str]:
-    """The findings, then what was played and what was not. `seed`: the only one, of which all is told."""
+    """Yield the lines of the report: the findings, then the scope of the simulation.
+
+    If a single `seed` is given, list all its events first.
+    """
     for events in seed.chains if seed is not None else ():
         yield from chain(events)
         yield ""
@@ -31,7 +34,7 @@ def report(tally: Tally, seed: Played | None = None) -> Iterator[str]:
 
 
 def progress(tally: Tally) -> str:
-    """`Nothing found in 2 h of the cluster's time: 61 faults, seeds 7 to 20`."""
+    """Return a one-line summary with the number of problems, the simulated time, the faults and the seeds."""
     found = "Nothing found" if not tally.found else f"{len(tally.found)} found"
     last = tally.first_seed + tally.seeds - 1
     seeds = f"seeds {tally.first_seed} to {last}" if tally.seeds > 1 else f"seed {last}" if tally.seeds else "no seed"
@@ -40,12 +43,12 @@ def progress(tally: Tally) -> str:
 
 
 def chain(events: Sequence[Event]) -> Iterator[str]:
-    """A line for each, with a star at the faults."""
+    """Yield one line per event, marking injected faults with an asterisk."""
     return (f"{each.at_ms / 1000:9.1f} s {'*' if each.is_fault else ' '} {each.text}" for each in events)
 
 
 def _finding(number: int, found: Found, seeds: int) -> Iterator[str]:
-    """`seeds`: of how many; 0 where the chain has been told."""
+    """Yield the lines for one finding. `seeds` is the total number of seeds, or 0 to omit the list of events."""
     finding = found.finding
     yield f"{number}. {finding.text}"
     if others := [name for name in found.subjects if name != finding.subject]:

@@ -1,6 +1,7 @@
-"""What the policy engine decides when nodes are lost, carried out on paper until it has nothing left to do.
+"""Simulates node failures by running the scheduler repeatedly until no actions remain.
 
-Each loss begins with what is remembered of the present (`pengine.successive`), so that only what it touches is decided.
+Each scenario starts from the cached result for the current state (`pengine.successive`), so only the affected resources
+are scheduled again.
 """
 
 from __future__ import annotations
@@ -27,18 +28,21 @@ from pengine.successive import SuccessiveDecisions
 from pengine.vocabulary import PRIMITIVE, PROMOTED
 
 ROUNDS_MAX = 10
-"""After so many decisions a cluster that has still something to do is left as it is."""
+"""The maximum number of scheduler runs per scenario."""
 RISING = ("start", "migrate_from", "promote")
 _FALLING = ("stop", "migrate_to", "demote")
 _LOST = {"in_ccm": "0", "crmd": "0", "join": "down"}
 _FAILED = 1
 
 Duration = Callable[[Action], int]
-"""How many milliseconds an action takes."""
+"""A function that returns the duration of an action in milliseconds."""
 
 
 class Deed(Struct, frozen=True):
-    """An operation that begins or ends a primitive's work. Times are milliseconds since the loss was noticed."""
+    """A simulated operation that changes a primitive's role.
+
+    Times are in milliseconds since the failure was detected.
+    """
 
     task: str
     resource: str
@@ -48,13 +52,13 @@ class Deed(Struct, frozen=True):
 
 
 class Places(Struct):
-    """Where primitives are, by their names without the number of an instance."""
+    """The nodes on which each primitive is active or promoted, keyed by its ID without an instance number."""
 
     active: dict[str, frozenset[str]]
     promoted: dict[str, frozenset[str]]
 
     def of(self, name: str, *, promoted: bool) -> frozenset[str]:
-        """The nodes that have it in a role."""
+        """Return the nodes on which a primitive is promoted or, if `promoted` is false, active."""
         return (self.promoted if promoted else self.active).get(name, frozenset())
 
     def of_part(self, part: ServicePart) -> frozenset[str]:
@@ -62,7 +66,7 @@ class Places(Struct):
         return frozenset().union(*(self.of(name, promoted=part.promoted) for name in part.primitives))
 
     def follow(self, deed: Deed) -> None:
-        """It was done."""
+        """Update the placement with the effect of a completed operation."""
         if deed.task in RISING:
             table = self.promoted if deed.task == "promote" else self.active
             table[deed.resource] = table.get(deed.resource, frozenset()) | {deed.node}
@@ -72,33 +76,33 @@ class Places(Struct):
                 table[deed.resource] -= {deed.node}
 
     def without(self, nodes: Collection[str]) -> Places:
-        """What is left when these are gone."""
+        """Return a copy of the placement without the given nodes."""
         gone = frozenset(nodes)
         active, promoted = ({name: at - gone for name, at in each.items()} for each in (self.active, self.promoted))
         return Places(active, promoted)
 
 
 class Ending(Struct, frozen=True):
-    """How the cluster comes to rest."""
+    """The final state of the cluster after a simulated failure, and the actions that led to it."""
 
     places: Places
     deeds: list[Deed]
     fenced: list[str]
     gone: frozenset[str]
-    """The lost nodes, and the guests that were on them."""
+    """The failed nodes and the guest nodes that they hosted."""
     quorate: bool
     decisions: list[Cluster]
-    """In their order; each has only what was not at rest."""
+    """The result of each scheduler run, in order. Each omits the resources that needed no action."""
 
 
 class Rehearsal:
-    """One state of a cluster, and what would follow from it. The state is never changed."""
+    """Simulates failures starting from one cluster state, which is never modified."""
 
     def __init__(self, state: ClusterState, now: int, node_action_limit: int = 0) -> None:
         self._state, self._now = state, now
         self._jobs_max = jobs_max(node_action_limit)
         self.cluster = read_cluster(state, now)
-        """As it is; nothing is decided about it."""
+        """The current cluster model, before any scheduling."""
         self.services: list[Service] = services(self.cluster, self._decided, dated=False)
         self.places = _places(self.cluster)
         replicas = (one for each in self.cluster.resources for one in each.replicas)
@@ -114,7 +118,10 @@ class Rehearsal:
     def lose(
         self, lost: Collection[str], duration: Duration, *, quorate: bool, unfenceable: Collection[str] = ()
     ) -> Ending:
-        """`quorate`: whether the others have quorum. What waits for the fencing of the `unfenceable` is never done."""
+        """Simulate the failure of the `lost` nodes.
+
+        `quorate` is whether the survivors have quorum. Actions that depend on fencing an `unfenceable` node never run.
+        """
         state, engine = self._after_loss(lost, quorate=quorate), self._present.branch()
         gone = self._with_guests(lost)
         nodes = (self.cluster.node_by_name[name.lower()] for name in lost)
@@ -138,7 +145,7 @@ class Rehearsal:
             changes = simulate(outcome.cluster, doable).changes
             if dead and not number:
                 state = self._unconnectable(state, dead)
-                # Where nothing fences, the DC counts on the end of their leases.
+                # Without fencing, the DC relies on the expiry of the remote nodes' leases.
                 changes += (NodeDown("", name) for name in gone if name not in unfenceable)
             elif not changes:
                 break
@@ -161,7 +168,7 @@ class Rehearsal:
         return replace(state, node_status=tuple(status))
 
     def _with_guests(self, lost: Collection[str]) -> frozenset[str]:
-        """A guest may be the host of a bundle's node in turn."""
+        """Return the given nodes and, recursively, all guest and bundle nodes that they host."""
         found = set(lost)
         for node in self.cluster.nodes:
             launcher = node.connection.launcher if node.connection is not None else None
@@ -170,7 +177,10 @@ class Rehearsal:
         return frozenset(found) if len(found) == len(set(lost)) else self._with_guests(found)
 
     def _unconnectable(self, state: ClusterState, connections: list[str]) -> ClusterState:
-        """As when each member has tried in vain to reach these machines, which would take a decision for each."""
+        """Ban remote connections from all members, as if every member had failed to connect.
+
+        This saves one scheduler run per member.
+        """
         bans = (
             LocationDefinition(f"lost-{name}-{node.name}", name, None, node.name, "-INFINITY", None, None, None, ())
             for name in connections
@@ -180,7 +190,9 @@ class Rehearsal:
         return replace(state, constraints=(*state.constraints, *bans))
 
     def _after_loss(self, lost: Collection[str], *, quorate: bool) -> ClusterState:
-        """As the DC writes it: a member is out of the view, of a remote node the connection has failed."""
+        """Return the state that the DC would record after the failure: members offline, and remote
+        connections failed.
+        """
         state = self._state
         members: set[str] = set()
         failures: list[Change] = []
@@ -193,7 +205,7 @@ class Rehearsal:
                     history = self.cluster.history(launcher.id, host.name_lower)
                     if history is not None:
                         failures.append(HistoryWritten(host.id, host.name, _failed(history, self._now), ()))
-            # Where its member is lost with it, another one finds that the machine does not answer.
+            # If the connection's owner fails too, another member detects that the remote node is down.
             others = (each for each in self.cluster.nodes if each.online and not each.is_remote_kind)
             for holder in [each for each in (*node.connection.found.running_on, *others) if each.name not in lost][:1]:
                 history = self.cluster.history(node.connection.id, holder.name_lower)
@@ -208,7 +220,7 @@ class Rehearsal:
 
 
 def side_by_side(endings: Sequence[Ending]) -> Ending:
-    """Of the parts of a split cluster, each of which takes the others for lost, as one."""
+    """Merge the results of simulating each side of a network partition separately."""
 
     def joined(*, promoted: bool) -> dict[str, frozenset[str]]:
         found = {}
@@ -251,9 +263,9 @@ def _failed(history: ResourceHistory, now: int) -> ResourceHistory:
 def _timed(
     graph: Graph, duration: Duration, clock: int, is_in_vain: Callable[[Action], bool], jobs_max: int
 ) -> Iterator[tuple[Synapse, int, int]]:
-    """The synapses whose turn comes, each after its inputs, with when it begins and ends.
+    """Yield (synapse, start, end) for every action that can run, in dependency order.
 
-    An operation also waits for room below `batch-limit`, and below `jobs_max` on its node.
+    Concurrency is limited by `batch-limit` in the cluster and by `jobs_max` on each node.
     """
     waiting: dict[int, list[int]] = {}
     lacking = [len(set(synapse.inputs)) for synapse in graph.synapses]
@@ -262,7 +274,7 @@ def _timed(
             waiting.setdefault(before, []).append(place)
     ended: dict[int, int] = {}
     busy: dict[str | None, list[int]] = {}
-    """When the operations end that were begun on a node; None: on any."""
+    """The end times of the started operations on each node. The key None covers the whole cluster."""
     ready = [(clock, place) for place, count in enumerate(lacking) if not count]
     while ready:
         began, place = heappop(ready)
@@ -284,7 +296,7 @@ def _timed(
 
 
 def is_fencing(action: Action) -> bool:
-    """Whether a device is to switch a node off. A guest is fenced by the stop of its resource."""
+    """Return whether an action fences a node with a device. Unfencing and the fencing of guest nodes do not count."""
     operation = (action.attributes or {}).get("CRM_meta_stonith_action")
     return action.task == "stonith" and action.kind != "pseudo_event" and operation != "on"
 
@@ -301,7 +313,10 @@ def _note(ending: Ending, action: Action, began: int, ended: int) -> None:
 
 
 def _changed(state: ClusterState, changes: list[Change]) -> ClusterState:
-    """All that is not changed stays the same object, by which the policy engine knows what rests."""
+    """Return the state with `changes` applied.
+
+    Unchanged objects are reused, because the scheduler detects changes by identity.
+    """
     down = {change.node_name for change in changes if isinstance(change, NodeDown)}
     written: dict[str, dict[str, ResourceHistory]] = {}
     for change in changes:
@@ -312,8 +327,8 @@ def _changed(state: ClusterState, changes: list[Change]) -> ClusterState:
 
     def changed(status: NodeStatus) -> NodeStatus:
         if status.name in down:
-            # Probes that found nothing say nothing of a node that is off. Were they to go as well, each resource would
-            # count as changed, and be decided about again.
+            # Keep the probes that found nothing. They are harmless on an offline node, and removing them would make the
+            # scheduler process every resource again.
             harmless = tuple(each for each in status.resources if each.not_running)
             status = replace(status, attributes=status.attributes | DOWN, resources=harmless)
         new = written.get(status.name or "")

@@ -1,4 +1,4 @@
-"""A forecast in words: the cells of a loss, and the tables."""
+"""Formats failover predictions as text tables."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ CERTAIN = "'then' is what the policy engine decides; the columns behind it tell 
 
 
 def cells(loss: Loss, now: int) -> tuple[str, ...]:
-    """Under `HEAD`."""
+    """Return the table row for a failure scenario, with the columns of `HEAD`."""
     arrivals = [each for fate in loss.fates for each in fate.arrivals]
     device = loss.device + (f" {_ago(loss.device_at, now)}" if loss.device_at else "")
     return loss.title, loss.level, then(loss), _away(loss.fates), _started(arrivals, now), _replica(arrivals), device
@@ -34,13 +34,13 @@ def alarming_columns(loss: Loss) -> list[str]:
 
 
 def service_cells(fate: Fate, now: int) -> tuple[str, ...]:
-    """Under `SERVICES_HEAD`."""
+    """Return the table row for a service, with the columns of `SERVICES_HEAD`."""
     nodes = some(fate.before), some(places(fate.after, fate.hosts)) or "nowhere"
     return fate.service, *nodes, _away([fate]), _started(fate.arrivals, now), _replica(fate.arrivals)
 
 
 def then(loss: Loss) -> str:
-    """What becomes of the services."""
+    """Summarise which services move or stay down in a failure scenario."""
     if loss.down:
         return f"{some(loss.down, 2)} down"
     targets: dict[str, list[str]] = {}
@@ -54,7 +54,7 @@ def then(loss: Loss) -> str:
 
 
 def reasons(loss: Loss) -> list[str]:
-    """Why it is not well."""
+    """Return the problems and risks of a failure scenario."""
     untried = (f"{each.resource} on {each.node}" for fate in loss.fates for each in fate.arrivals if not each.last_at)
     never = some(dict.fromkeys(untried))
     whys = (f"{each.service}: {each.why}" for each in loss.fates if each.why)
@@ -62,14 +62,14 @@ def reasons(loss: Loss) -> list[str]:
 
 
 def footnotes(forecast: Forecast) -> list[str]:
-    """What the table does not say."""
+    """Return the notes that explain the limits of the predictions."""
     since = time.strftime("%Y-%m-%d", time.localtime(forecast.starts_since))
     known = f"starts are known since {since}" if forecast.starts_since else "only starts that the status has are known"
     return [f"{CERTAIN}; {known}", *forecast.left_out]
 
 
 def table(forecast: Forecast) -> Iterator[str]:
-    """A line for each loss, and below it why it is not well and what mends it."""
+    """Yield a table with one row per failure scenario, each followed by its problems and advice."""
     head, *rows = columns([HEAD, *(cells(each, forecast.at) for each in forecast.losses)])
     yield head
     for loss, row in zip(forecast.losses, rows, strict=True):
@@ -80,7 +80,7 @@ def table(forecast: Forecast) -> Iterator[str]:
 
 
 def details(loss: Loss, now: int) -> Iterator[str]:
-    """One loss, with a line for each service that it interrupts or moves."""
+    """Yield the details of one failure scenario, with a row for each service that is interrupted or moved."""
     yield from columns([HEAD, cells(loss, now)])
     yield from _below(loss)
     if fates := (*loss.fates, *loss.going_on):
@@ -89,7 +89,7 @@ def details(loss: Loss, now: int) -> Iterator[str]:
 
 
 def columns(rows: Sequence[Sequence[str]]) -> list[str]:
-    """Cells below each other; an empty one is a dash."""
+    """Align rows of cells in columns. An empty cell is shown as a dash."""
     widths = [max(len(cell) for cell in column) for column in zip(*rows, strict=True)]
     return ["  ".join((c or "-").ljust(width) for c, width in zip(row, widths, strict=True)).rstrip() for row in rows]
 

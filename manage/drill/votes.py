@@ -1,6 +1,6 @@
-"""Whether the nodes that are left have quorum, on either engine.
+"""Computes whether the surviving nodes have quorum, with either cluster stack.
 
-Source of Corosync's rules: votequorum(5) and corosync-qdevice(8).
+The rules for Corosync come from votequorum(5) and corosync-qdevice(8).
 """
 
 from __future__ import annotations
@@ -18,27 +18,33 @@ TWO_NODES = 2
 
 
 class Votes(Struct, frozen=True):
-    """How they are counted. As it is made: by Pacekeeper's own engine."""
+    """The quorum rules of a cluster. The defaults describe the native stack."""
 
     two_node: bool = True
-    """One of two goes on alone."""
+    """Whether one node of a two-node cluster has quorum on its own."""
     weights: dict[str, int] = {}
-    """Of the nodes that do not have one vote."""
+    """The votes of each node that does not have exactly one."""
     expected: int = 0
-    """0: those of all nodes."""
+    """The expected votes, or 0 for the sum of all votes."""
     device: int = 0
-    """The votes of a quorum device, which is taken to give them to those who are left."""
+    """The votes of the quorum device, which is assumed to vote for the survivors."""
     tie_breakers: tuple[str, ...] = ()
-    """Of two halves that one has quorum in which the first of these is that was a member."""
+    """The tie-breaker nodes in order of priority.
+
+    In an even split, the first that was a member gives its side quorum.
+    """
     shrinks: bool = False
-    """`last_man_standing`: nodes that have been away for a while are not expected."""
+    """Whether `last_man_standing` is set, so that nodes that left earlier no longer count as expected votes."""
     two_node_at_any_size: bool = False
     """See `QuorumSettings.two_node`."""
     device_arbitrates: bool = False
     """See `Timeouts.device_arbitrates`."""
 
     def suffice(self, left: Collection[str], members: Collection[str], voters: Collection[str]) -> bool:
-        """Whether `left` have quorum when the other `members` are lost at once; `voters` has absent nodes, too."""
+        """Return whether the `left` nodes have quorum if all other `members` fail at once.
+
+        `voters` also includes the offline nodes.
+        """
         has = self.of(left) + self.device
         expected = self.of(members) if self.shrinks else self.expected or self.of(voters) + self.device
         two_node = self.two_node and (len(voters) == TWO_NODES or self.two_node_at_any_size)
@@ -46,11 +52,11 @@ class Votes(Struct, frozen=True):
         return is_quorate(has, expected, two_node=two_node, wins_tie=wins_tie)
 
     def without_device(self, voters: Collection[str]) -> Votes:
-        """Corosync goes on expecting the votes of a quorum device that gives none."""
+        """Return the rules for a failed quorum device, whose votes Corosync still expects."""
         return replace(self, device=0, expected=self.expected or self.of(voters) + self.device)
 
     def of(self, nodes: Collection[str]) -> int:
-        """The votes that these have together."""
+        """Return the total votes of the given nodes."""
         return sum(self.weights.get(name, 1) for name in nodes)
 
 

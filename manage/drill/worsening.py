@@ -1,6 +1,6 @@
-"""Which answers are worse than those of the last drill, and which change made them so.
+"""Finds the failure scenarios that have become worse since the last nightly drill, and the change that caused each.
 
-The change is found by trying: the configurations that were kept since then are foretold with the state of this minute.
+The cause is found by bisection: archived configurations are simulated with the current cluster status.
 """
 
 from __future__ import annotations
@@ -29,34 +29,34 @@ from manage.status.finding import WELL, WRONG
 from pengine.local_zone import zone_here
 
 TRACED_MAX = 3
-"""For so many of the answers that got worse the change is looked for, the worst first."""
+"""The maximum number of regressions whose cause is determined, starting with the worst."""
 SLOWER_TIMES, SLOWER_MS = 2, 30_000
-"""To be away so many times as long, and so much longer, is worse."""
+"""A longer downtime is a regression if it has grown by at least this factor and this amount."""
 
 Key = tuple[str, tuple[str, ...]]
 
 
 def key_of(row: Loss | DrillAnswer) -> Key:
-    """By which a row is found in another drill."""
+    """Return the key that identifies a failure scenario across drills."""
     return row.kind, tuple(sorted(row.names))
 
 
 def answer_of(loss: Loss) -> DrillAnswer:
-    """What is kept of a row."""
+    """Return the summary of a scenario that is stored for comparison with the next drill."""
     is_known = not loss.down and all(each.last_at for fate in loss.fates for each in fate.arrivals)
     away_ms = max((each.away_ms for each in loss.fates), default=0) if is_known else 0
     return DrillAnswer(loss.kind, loss.names, loss.level, tuple(loss.down), len(loss.remarks), away_ms)
 
 
 def is_worse(now: DrillAnswer, before: DrillAnswer | None) -> bool:
-    """`before` None: there was no such row."""
-    if now.kind == "pair":  # few clusters are meant to survive all of those
+    """Return whether a scenario has regressed. `before` is None if the previous drill did not include it."""
+    if now.kind == "pair":  # Few clusters are designed to survive every double failure.
         return before is not None and now.level == WRONG != before.level
     if before is None:
         return now.level == WRONG
     if now.level != before.level:
         return LEVELS.index(now.level) < LEVELS.index(before.level)
-    if now.level == WRONG:  # what a split leaves running changes with each move, and what mends it does not
+    if now.level == WRONG:  # For a link, the affected services vary with every move, but the remedy does not.
         return now.kind != "link" and not set(now.down) <= set(before.down)
     return now.remarks > before.remarks or _is_slower(now, before)
 
@@ -66,7 +66,7 @@ def _is_slower(now: DrillAnswer, before: DrillAnswer) -> bool:
 
 
 def kept_versions(directory: Path) -> list[KeptVersion]:
-    """Those in a node's store, the oldest first. What can't be read is left out."""
+    """Return the readable configuration versions in a node's CIB directory, oldest first."""
     heads = []
     with suppress(OSError):
         for path in (directory / "cib.xml", *(Path(each.path) for each in archived(directory))):
@@ -77,20 +77,23 @@ def kept_versions(directory: Path) -> list[KeptVersion]:
 
 
 class Night:
-    """The drill of one document."""
+    """The nightly drill of one CIB."""
 
     def __init__(self, document: Document, evidence: Evidence, now: int) -> None:
-        """Raises Failure."""
+        """Predict all failure scenarios. Raises Failure."""
         self._document, self._evidence, self._now = document, evidence, now
         forecaster = Forecaster(document, evidence, now)
         self._online, self._losses = tuple(forecaster.nodes), forecaster.forecast().losses
         self._failures = tuple(dict.fromkeys(_failures(document)))
         self._traced: list[Loss] = []
         self._tried: dict[str, dict[Key, DrillAnswer]] = {}
-        """What those would be answered with an earlier version of the configuration."""
+        """The cached results of the regressed scenarios under each earlier configuration version."""
 
     def compared(self, before: Drilled | None, node: str, kept: Sequence[KeptVersion]) -> Drilled:
-        """What is to be kept and told by `node`. `kept`: the oldest first."""
+        """Compare with the previous drill, and return the record that `node` stores and alerts on.
+
+        `kept` lists the archived configurations, oldest first.
+        """
         earlier = {key_of(each): each for each in before.answers} if before is not None else {}
         answers = {key_of(each): _going_on(answer_of(each), earlier.get(key_of(each))) for each in self._losses}
         worse = [each for each in self._losses if is_worse(answers[key_of(each)], earlier.get(key_of(each)))]
@@ -119,7 +122,7 @@ class Night:
             answer = self._with(one).get(key)
             return answer is not None and is_worse(answer, was)
 
-        with suppress(Failure):  # one of them is damaged, or was removed meanwhile
+        with suppress(Failure):  # An archived version is damaged or has been removed.
             first = 0 if not since or is_bad(since[0]) else bisect_left(since, True, 1, key=is_bad)
             if 0 < first < len(since):
                 return _change(since[first - 1], since[first])
@@ -128,7 +131,7 @@ class Night:
         return f"the configuration was changed since version {'.'.join(map(str, before.version))}, in steps not kept"
 
     def _with(self, one: KeptVersion) -> dict[Key, DrillAnswer]:
-        """Raises Failure."""
+        """Simulate the regressed scenarios with an archived configuration and the current status. Raises Failure."""
         if one.head.version not in self._tried:
             document = self._document.copy()
             now, then = document.section("configuration"), configuration_in(one.file).section("configuration")
@@ -153,14 +156,14 @@ class Night:
 
 
 def _going_on(now: DrillAnswer, before: DrillAnswer | None) -> DrillAnswer:
-    """With since when it is worse, unless it is better again."""
+    """Copy the time and cause of an earlier regression to a result whose level has not changed."""
     if before is None or now.level == WELL or now.level != before.level:
         return now
     return replace(now, worse_at=before.worse_at, how=before.how, cause=before.cause)
 
 
 def _how(loss: Loss, before: DrillAnswer | None) -> str:
-    """What goes on after `the loss of n1`."""
+    """Describe a regression as a phrase that follows `the loss of n1`."""
     now, reasons = answer_of(loss), text.reasons(loss)
     if down := [each for each in loss.down if before is None or each not in before.down]:
         whys = (each.why for each in loss.fates if each.service in down and each.why)
@@ -173,7 +176,7 @@ def _how(loss: Loss, before: DrillAnswer | None) -> str:
 
 
 def _change(before: KeptVersion, after: KeptVersion) -> str:
-    """Raises Failure."""
+    """Describe a configuration change with its version, time, author and content. Raises Failure."""
     words, head = words_between(configuration_in(before.file), configuration_in(after.file)), after.head
     by = (("by", head.user), ("with", head.client), ("on", head.origin))
     who = "".join(f" {word} {value}" for word, value in by if value)
@@ -182,7 +185,7 @@ def _change(before: KeptVersion, after: KeptVersion) -> str:
 
 
 def _alert(told: Sequence[tuple[str, DrillAnswer]]) -> str:
-    """One text for all: a single change may make every row worse."""
+    """Return one alert text for all regressions, because a single change can affect every scenario."""
     causes: dict[str, list[str]] = {}
     for title, answer in told[:TRACED_MAX]:
         causes.setdefault(answer.cause, []).append(f"the loss of {title} {answer.how}")

@@ -1,14 +1,14 @@
-"""A drill for real: one node is put in standby, stopped or reset, and comes back.
+"""Live drills, which put one node in standby, stop it or reset it, and then restore it.
 
-| module | what |
+| Module | Purpose |
 |---|---|
-| `readiness` | what is foretold of it, and what speaks against it |
-| `clients` | asking the services as their clients do |
-| `machine` | stopping and starting the software on that node |
-| `course` | what is done when, and what went wrong: a core |
-| `replication_watch` | whether the replicas are in sync again, and the new primary has the data |
-| `report` | what was foretold beside what happened |
-| `conduct` | the shell around `course` |
+| `readiness` | predicts the outcome and runs the preflight checks |
+| `clients` | probes the services as a client would |
+| `machine` | stops and starts the cluster software on the node |
+| `course` | sequences the steps and records problems (a core) |
+| `replication_watch` | checks that the replicas resynchronise and that the new primary has the data |
+| `report` | compares the prediction with the result |
+| `conduct` | is the I/O shell around `course` |
 
-What has to be undone is in `crmd.drill_mark`; `crmd.dc.drill_watch` undoes it where the command is dead.
+`crmd.drill_mark` records the changes to roll back. If the command dies, `crmd.dc.drill_watch` rolls them back.
 """

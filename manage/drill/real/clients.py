@@ -1,4 +1,4 @@
-"""Asking services as their clients do, again and again, and keeping when they did not answer."""
+"""Measures downtime during a live drill by repeatedly probing the services as a client would."""
 
 from __future__ import annotations
 
@@ -26,29 +26,34 @@ from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
 
 QUESTIONS_MAX = 64
-"""Beside the commands that are given; each has a thread."""
+"""The maximum number of TCP probes, not counting the user's commands. Each probe uses a thread."""
 EVERY_S = 0.25
 CONNECT_S, COMMAND_S = 1.0, 5.0
 _SLOW_MS = 250
-"""A connection that took longer has waited for the address."""
+"""A slower connection is assumed to have waited for a virtual IP to move, and counts as an outage."""
 _PORT_PARAMETERS = ("port", "pgport")
 _USUAL_PORTS = {
     "apache": (80, 443), "nginx": (80, 443), "httpd": (80, 443), "apache2": (80, 443), "haproxy": (80, 443),
     "pgsql": (5432,), "pgsqlms": (5432,), "redis": (6379,), "nfsserver": (2049,), "exportfs": (2049,),
     "postfix": (25,),
 }  # fmt: skip
-"""By agent or unit, where no parameter names one."""
+"""The default ports of each agent or systemd unit, used if no parameter specifies a port."""
 _BLOCKING = ("mysql", "mariadb", "galera")
-"""After `max_connect_errors` connections without a login these refuse the whole host, its real clients too."""
+"""Databases that must not be probed.
+
+After `max_connect_errors` connections without a login, they block the whole host, including its real clients.
+"""
 _PORT_MAX = 65535
 _REPLICAS_MAX = 8
 
 
 class Question(Struct, frozen=True):
-    """A TCP connection that has to be taken, or a command that has to end with 0."""
+    """A check of a service: either a TCP connection that must be accepted, or a command that must exit with
+    status 0.
+    """
 
     service: str
-    """Empty: a command that names none."""
+    """The service that is checked. Empty for a command that the user did not assign to a service."""
     address: str = ""
     port: int = 0
     command: str = ""
@@ -58,22 +63,26 @@ class Question(Struct, frozen=True):
 
     @property
     def text(self) -> str:
-        """`10.0.0.5 port 80`."""
+        """The command, or the target in the form `10.0.0.5 port 80`."""
         return self.command or f"{' or '.join((self.address, *self.alternatives))} port {self.port}"
 
 
 class Questions(Struct, frozen=True):
-    """What is asked, and what can't be."""
+    """The client probes of a drill, and the services that cannot be probed."""
 
     asked: tuple[Question, ...]
     unasked: dict[str, str]
-    """By service, why not."""
+    """For each service that is not probed, the reason."""
 
 
 def questions(
     document: Document, services: Sequence[Service], commands: Sequence[str], first: Collection[str] = ()
 ) -> Questions:
-    """`commands`: each as `COMMAND` or `SERVICE=COMMAND`. `first`: who goes first where there are too many (pure)."""
+    """Derive the client probes from the configuration and the user's commands, without any I/O.
+
+    Each command has the form `COMMAND` or `SERVICE=COMMAND`. The services in `first` have priority if there are too
+    many probes.
+    """
     names = {each.name for each in services}
     given = [
         Question(name, command=rest) if name in names and rest else Question("", command=line)
@@ -128,7 +137,7 @@ def _addresses(primitives: Sequence[ConfiguredResource]) -> Iterator[str]:
 
 
 def _ports(primitive: ConfiguredResource) -> Iterator[tuple[int, bool]]:
-    """Each with whether it is guessed."""
+    """Yield (port, is_guessed) for each TCP port of a primitive."""
     if _blocks(primitive):
         return
     values = (primitive.parameters.get(name, "") for name in _PORT_PARAMETERS)
@@ -143,7 +152,7 @@ def _blocks(primitive: ConfiguredResource) -> bool:
 
 
 def _ties(document: Document, services: Sequence[Service]) -> Iterator[tuple[str, str]]:
-    """Services that have to be with another one, as an address with the promoted instance of a database."""
+    """Yield the pairs of services with a mandatory colocation, such as a virtual IP and a primary database."""
     owner = {name: each.name for each in services for name in (*each.resources, *(part.name for part in each.parts))}
     section = document.section("constraints")
     for each in section.iterchildren("rsc_colocation") if section is not None else ():
@@ -163,7 +172,7 @@ def _why_not(parts: list[ConfiguredResource], addresses: list[str], *, is_too_ma
 
 
 def ask(question: Question) -> str:
-    """Once; why there was no answer, or empty."""
+    """Run a probe once. Return an error message, or an empty string on success."""
     if not question.command:
         return _connect_to_any(question) if question.alternatives else _connect(question.address, question.port)
     nothing = subprocess.DEVNULL
@@ -198,7 +207,7 @@ def _connect_to_any(question: Question) -> str:
 
 
 def tried(wanted: Questions) -> tuple[Questions, list[str]]:
-    """Those that are answered while all is well, and a sentence for each command that is not."""
+    """Run every probe before the drill. Return the probes that work, and a message for each failing command."""
     with ThreadPoolExecutor(QUESTIONS_MAX) as pool:
         whys = dict(zip(wanted.asked, pool.map(ask, wanted.asked), strict=True))
     good = tuple(each for each, why in whys.items() if not why)
@@ -214,21 +223,25 @@ def tried(wanted: Questions) -> tuple[Questions, list[str]]:
 
 
 class Answers(Struct):
-    """What came of one question so far. Times are milliseconds since the epoch."""
+    """The accumulated results of one client probe. Times are in milliseconds since the epoch."""
 
     question: Question
     well_at: int
     times: int = 0
     gaps: list[Outage] = []
-    """At least from the end of the first try that failed to the beginning of the last; at most from good to good."""
+    """The observed outages.
+
+    Each lasted at least from the end of the first failed attempt to the start of the last, and at most from one
+    successful attempt to the next.
+    """
 
     @property
     def is_silent(self) -> bool:
-        """The last try has failed."""
+        """Whether the most recent attempt failed."""
         return bool(self.gaps) and not self.gaps[-1].back_at
 
     def take(self, began: int, ended: int, *, is_good: bool) -> None:
-        """One more try."""
+        """Record the result of one attempt."""
         self.times += 1
         if is_good:
             if self.is_silent:
@@ -243,7 +256,7 @@ class Answers(Struct):
 
 
 class Clients:
-    """Asks all questions until it is closed."""
+    """Runs all client probes repeatedly in background threads until it is closed."""
 
     def __init__(self, asked: Sequence[Question], clock: Callable[[], int]) -> None:
         self._clock = clock
@@ -254,11 +267,11 @@ class Clients:
             each.start()
 
     def silent(self) -> tuple[str, ...]:
-        """What does not answer now."""
+        """Return the descriptions of the probes that are currently failing."""
         return tuple(each.question.text for each in self._answers if each.is_silent)
 
     def close(self) -> list[Answers]:
-        """All that came of it."""
+        """Stop the probes and return their results."""
         self._over.set()
         for each in self._threads:
             each.join(COMMAND_S + 1)

@@ -1,4 +1,4 @@
-"""Preparing a drill and carrying it out: looks at the cluster, and does what `Course` says."""
+"""Prepares and runs a live drill. It polls the cluster and performs the actions that `Course` returns."""
 
 from __future__ import annotations
 
@@ -44,21 +44,24 @@ from pengine.explain.service_values import failure_words
 
 DIRECTORY = "drills"
 LOOK_S, RESTS = 0.25, 3
-"""In a large cluster so many times as long as the last look took."""
+"""The minimum polling interval, and the multiple of the last poll's CPU time to wait if that is longer."""
 REPLICATION_S = 1.0
-"""The pause after a look that has checked replication."""
+"""The pause after a poll that checked replication."""
 ALIVE_S = 2.0
 ANSWER_S = 15.0
 IDLE_MS = 10_000
-"""So long the cluster is waited for where it is at work."""
+"""How long to wait for a busy cluster to become idle before the preflight checks."""
 STOPPED_S = 15
-"""So long a node stays stopped beyond what is foretold."""
+"""How long a node stays stopped in addition to the predicted downtime."""
 
 
 def prepare(
     backend: Backend, kind: Kind, node: str, commands: Sequence[str], user: str, tell: Callable[[str], None]
 ) -> Plan:
-    """Look whether it may begin; nothing is changed. Devices are asked where that is due. Raises Failure."""
+    """Run the preflight checks and return the plan for a drill, without changing the cluster.
+
+    Test the fencing devices unless they passed a recent test. Raises Failure.
+    """
     try:
         client = backend.client()
         refuse_second(backend.parsed())
@@ -94,7 +97,7 @@ def _test_of_devices(backend: Backend, evidence: Evidence, tell: Callable[[str],
 
 
 def keep(told: Report) -> Path:
-    """Write the report where this node keeps them. Raises Failure, OSError."""
+    """Save the report in the node's state directory and return its path. Raises Failure and OSError."""
     directory = NodeDirectories.from_environment().state / DIRECTORY
     make_directory(directory, 0o750)
     began = time.strftime("%Y-%m-%dT%H%M%S", time.localtime(told.began // 1000))
@@ -104,7 +107,7 @@ def keep(told: Report) -> Path:
 
 
 class Drill:
-    """One that was prepared. It has connections of its own, which it makes anew when the controller does."""
+    """Runs a prepared drill. It uses its own controller connections, and reconnects if the controller restarts."""
 
     def __init__(self, plan: Plan, tell: Callable[[Step], None]) -> None:
         self._plan, self._mark, self._tell = plan, plan.mark, tell
@@ -126,11 +129,11 @@ class Drill:
             raise Failure(error.rc, error.text, error.details) from error
 
     def break_off(self, why: str) -> None:
-        """Have it go back; may be called by the handler of a signal."""
+        """Request that the drill be aborted and rolled back. This is safe to call from a signal handler."""
         self._why_broken_off = why
 
     def run(self) -> Report:
-        """Raises Failure only where nothing was done."""
+        """Run the drill and return its report. Raises Failure only if nothing has been changed."""
         self._backend.apply(drill_mark.write(self._backend.parsed(), self._mark))
         began = self._now()
         course = Course(self._mark, self._foretold_ms, began)
@@ -147,7 +150,7 @@ class Drill:
         return report(self._plan, course, answers, self._new_incidents(), f"{NAME} {VERSION}", self._now())
 
     def _now(self) -> int:
-        """It goes on evenly where the clock is set."""
+        """Return the time in milliseconds since the epoch, unaffected by clock changes during the drill."""
         return int((self._zero + time.monotonic()) * 1000)
 
     def _follow(self, course: Course, clients: Clients) -> None:
@@ -161,13 +164,13 @@ class Drill:
                 self._tell(step)
             told = len(course.steps)
             for act in acts:
-                with suppress(Failure, CibError):  # it is asked for again
+                with suppress(Failure, CibError):  # The next step requests the action again.
                     self._do(act)
             has_checked = sight is not None and sight.is_idle and self._replication.is_needed
             time.sleep(max(REPLICATION_S if has_checked else LOOK_S, RESTS * looked_s))
 
     def _look(self, clients: Clients) -> tuple[Sight | None, float]:
-        """With how long it took to understand."""
+        """Return a snapshot of the cluster, or None if the query fails, and the CPU time spent on it."""
         try:
             client = self._backend.client()
             is_idle = _is_idle(client)
@@ -199,7 +202,7 @@ class Drill:
             missing=tuple(
                 each
                 for each in was_here
-                # The connection of a remote node may be on its way to another member.
+                # A remote node's connection may be moving to another member.
                 if each != name and ((is_idle and each not in here) if each in remote else each not in state.members)
             ),
             places={each.name: each.nodes for each in status.services if each.name in wanted and each.state != "off"},
@@ -234,7 +237,7 @@ class Drill:
                 client.fence(self._mark.node, "reboot")
             self._refusal = ""
         except ClientError as error:
-            if error.rc != exit_codes.NO_SUCH:  # else the answer went with the DC, and what comes of it is seen
+            if error.rc != exit_codes.NO_SUCH:  # NO_SUCH: the reply was lost with the DC. Polling shows the result.
                 self._refusal = f"{self._mark.node} was not reset: {error.text}"
 
     def _say_alive(self) -> None:
@@ -251,7 +254,7 @@ class Drill:
         return None if found is None else [each for each in found if each.began not in self._earlier_incidents]
 
     def _read_incidents(self) -> list[Incident] | None:
-        """As this node has them, which was there all the time."""
+        """Return the incidents that the local node has recorded since the drill began, or None on error."""
         try:
             account = account_in(self._backend.client().incidents(self._mark.origin, self._since))
         except (Failure, ClientError):
@@ -267,7 +270,7 @@ class Drill:
 
 
 def _is_idle(client: Client) -> bool:
-    """By the DC's own word: what this node has heard last may be older than the last change."""
+    """Ask the DC whether it is idle. The local node's copy of that state may predate the last change."""
     try:
         client.wait_idle(500)
     except ClientError as error:

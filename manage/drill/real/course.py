@@ -1,7 +1,8 @@
-"""The course of a drill (a core): the node goes, the services are looked at, the node comes back, and they are again.
+"""The state machine of a live drill, without I/O.
 
-Whatever goes wrong leads to the way back at once. What is asked for and has not come about is asked for again.
-Times are milliseconds since the epoch.
+It takes the node out of service, checks the services, restores the node and checks the services again. An abort starts
+the rollback at once. A configuration change is requested repeatedly until it takes effect. Times are in milliseconds
+since the epoch.
 """
 
 from __future__ import annotations
@@ -16,27 +17,27 @@ from manage.drill.forecast import some
 from manage.status.model import FencingView
 
 CALM_MS = 1500
-"""So long the cluster has to be idle before that is believed: what has just happened may not have reached the DC."""
+"""How long the cluster must stay idle to count as stable. A recent event may not have reached the DC yet."""
 PATIENCE_MS = 30_000
-"""So long an idle cluster is given for what is not served, or does not answer: a promotion may wait for a monitor."""
+"""How long to wait for an unavailable service while the cluster is idle. A promotion may be waiting for a monitor."""
 SYNC_MS = 300_000
 """How long the replicas of an idle cluster may take to be in sync again."""
 BEGIN_MS = 60_000
-"""Within this time a node that was told to stop has begun to."""
+"""How long a node may take to begin stopping."""
 OUT_MS = 900_000
-"""For the way out, or three times what is foretold."""
+"""The timeout for the failover. Three times the predicted downtime is used if that is longer."""
 BLIND_MS = 120_000
-"""Without its own controller the command gives up after this time, and the DC has taken over long before."""
+"""How long the command waits for an unresponsive local controller. The DC takes over the rollback much earlier."""
 
 Places = dict[str, tuple[str, ...]]
-"""By service, its nodes; none where it is not served."""
+"""The nodes of each service. The tuple is empty if the service is down."""
 
 
 class Act(Enum):
-    """What the command does."""
+    """An action that the drill command must perform."""
 
     HOLD = auto()
-    """Put the node in standby. One that was stopped or reset gets nothing back before the services were looked at."""
+    """Put the node in standby. After a stop or reset, this prevents failback before the services are checked."""
     STOP = auto()
     RESET = auto()
     RELEASE = auto()
@@ -45,25 +46,25 @@ class Act(Enum):
 
 
 class Sight(Struct, frozen=True, kw_only=True):
-    """The cluster at one moment."""
+    """A snapshot of the cluster during a drill."""
 
     has_mark: bool = True
     is_held: bool = False
     is_member: bool = True
     is_online: bool = True
-    """The node can be given something to run, but for a standby."""
+    """Whether the node could run resources if it were not in standby."""
     is_leaving: bool = False
     is_unclean: bool = False
     is_idle: bool = True
     missing: tuple[str, ...] = ()
-    """Other nodes that were there at the beginning."""
+    """The other nodes that were online when the drill began and are now offline."""
     places: Places = {}
     mishaps: tuple[str, ...] = ()
-    """What has failed since the beginning."""
+    """Descriptions of the failures since the drill began."""
     silent: tuple[str, ...] = ()
-    """What clients ask in vain."""
+    """The client probes that are currently failing."""
     refusal: str | None = None
-    """Why the stop or the reset was not done; empty: it was. None: that is not known yet."""
+    """The error from the stop or reset. Empty on success, and None while the result is unknown."""
     fencings: tuple[FencingView, ...] = ()
     """The fencing actions since the drill began."""
     unsynced: tuple[str, ...] = ()
@@ -73,7 +74,10 @@ class Sight(Struct, frozen=True, kw_only=True):
 
 
 class Course:
-    """Owns how far a drill is. Invariant: the node is taken out at most once, and only while the mark is seen."""
+    """Tracks the progress of a live drill and decides its next actions.
+
+    The node is taken out of service at most once, and only while the drill's rollback mark is in the CIB.
+    """
 
     def __init__(self, mark: DrillMark, foretold_ms: int, now: int) -> None:
         self._mark = mark
@@ -85,24 +89,24 @@ class Course:
         self._has_returned = self._is_reset = False
         self.steps: list[Step] = []
         self.troubles: list[str] = []
-        """Why it has not passed."""
+        """The reasons why the drill failed."""
         self.without: Places | None = None
-        """Where the services came to rest without the node; None: it did not get so far."""
+        """The placement of the services after the failover, or None if the drill ended earlier."""
         self.at_end: Places = {}
         self.hosts_without: dict[str, str] = {}
         self.turned_at = 0
-        """When the way back began."""
+        """The time at which the rollback began, or 0."""
         self.is_over = False
         self.is_undone = False
-        """Nothing of it is left in the configuration."""
+        """Whether all of the drill's configuration changes have been removed."""
 
     def break_off(self, why: str, now: int) -> None:
-        """Go back, and let it count as not passed."""
+        """Mark the drill as failed and begin the rollback."""
         self._trouble(why, now)
         self._turn(now)
 
     def step(self, sight: Sight | None, now: int) -> list[Act]:
-        """`sight` None: the controller of this node does not answer."""
+        """Process a snapshot and return the actions to perform. `sight` is None if the controller does not respond."""
         if sight is None:
             self._calm_since = None
             if now - self._seen_at >= BLIND_MS:
@@ -115,7 +119,7 @@ class Course:
         return self._back(sight, now) if self.turned_at else self._out(sight, now)
 
     def _follow_fencing(self, sight: Sight, now: int) -> None:
-        """Only a reset plans any fencing, and only that of its own node."""
+        """Record failed or unplanned fencing. The only planned fencing is that of the target node in a reset drill."""
         planned = self._mark.node if self._mark.kind == "reset" and self._is_ordered else None
         for each in sight.fencings:
             # When the DC is reset, its own request may be recorded as failed merely because the DC is gone.
@@ -145,7 +149,7 @@ class Course:
         self._was_held = self._was_held or sight.is_held
         if not self._is_ordered or self._is_gone:
             return
-        # In a large cluster it may have gone and come between two sights.
+        # In a large cluster, the node may leave and rejoin between two polls.
         was_away = sight.refusal == "" if kind == "reset" else self._was_leaving and not sight.is_leaving
         self._was_leaving = self._was_leaving or sight.is_leaving
         if was_away or not sight.is_member:
@@ -185,7 +189,8 @@ class Course:
             if is_here and self._is_gone:
                 self._has_returned = True
                 self._tell(f"{node} is back", now)
-            is_lost = self._mark.kind == "move" and not sight.is_online  # no drill's doing, and not waited for
+            # The drill did not stop the node, so it does not wait for it.
+            is_lost = self._mark.kind == "move" and not sight.is_online
             is_ready = (is_here or is_lost) and not sight.is_held
             self._is_judged = self._is_at_rest(sight, now, "at the end", is_ready=is_ready)
             if is_late and not self._is_judged:
@@ -205,7 +210,7 @@ class Course:
         return acts
 
     def _is_at_rest(self, sight: Sight, now: int, when: str, *, is_ready: bool) -> bool:
-        """Whether there is nothing more to wait for; what is wrong then is noted."""
+        """Return whether the cluster has settled. If so, record any services that are still down or out of sync."""
         if not is_ready or not sight.is_idle:
             self._calm_since = None
             return False

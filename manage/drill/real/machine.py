@@ -1,7 +1,7 @@
-"""Stopping and starting the software on the node of a drill.
+"""Stops and starts the cluster software on the target node of a live drill.
 
-Nobody may be able to reach a node on which it is stopped. So the stop and the start after it are one job of that node's
-own, which outlives its controller, the command and the DC.
+The node may be unreachable while the software is stopped. The stop and the later start therefore run as one detached
+job on the node, which survives the loss of its controller, the drill command and the DC.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ setsid -f sh -c 'heartbeat stop; sleep $1; exec heartbeat start --node "$0"' "$0
 
 
 class WayBack(Struct, frozen=True):
-    """How a node would be a member again."""
+    """Describes how the target node will rejoin the cluster after a drill."""
 
     text: str
     by_ssh: bool = False
@@ -33,7 +33,7 @@ class WayBack(Struct, frozen=True):
 
 
 def way_back(kind: Kind, node: str) -> WayBack:
-    """Look at the node; nothing is changed."""
+    """Determine how the node can rejoin after the drill, without changing anything."""
     if kind == "move":
         return WayBack(f"the standby of {node} is ended")
     (looked,) = run_on([node], ["sh", "-c", _LOOK, node], _ANSWER_S)
@@ -54,12 +54,15 @@ def way_back(kind: Kind, node: str) -> WayBack:
 
 
 def pause(node: str, seconds: int) -> str:
-    """Have it stop, and start again so long after that. Returns what went wrong; empty: the job has begun."""
+    """Launch a job that stops the cluster software on a node and starts it `seconds` later.
+
+    Return an error message, or an empty string if the job was launched.
+    """
     (ran,) = run_on([node], ["sh", "-c", _PAUSE, node, str(seconds)], _ANSWER_S)
     return why(ran) if ran.code else ""
 
 
 def start(node: str) -> str:
-    """Over ssh; as `pause`."""
+    """Start the cluster software over ssh. Return an error message, or an empty string on success."""
     (ran,) = run_on([node], ["crm", "cluster", "start"], _ANSWER_S, by_ssh=True)
     return why(ran) if ran.code else ""

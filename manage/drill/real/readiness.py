@@ -1,4 +1,4 @@
-"""Decides whether a drill may begin (pure). Force overrides missing evidence of replication, but no objection."""
+"""The preflight checks of a live drill, without I/O. Force overrides only missing evidence of replication."""
 
 from __future__ import annotations
 
@@ -35,14 +35,14 @@ _NO_QUORUM = advise("List the remedies", "crm cluster drill").after("the others 
 
 
 class Readiness(Struct, frozen=True):
-    """Sentences, with what is foretold."""
+    """The results of the preflight checks, and the predicted outcome of the drill."""
 
     loss: Loss
     services: tuple[Service, ...]
-    """Those that are to run."""
+    """The services that should be running."""
     objections: tuple[str, ...]
     assured: tuple[str, ...]
-    """What was found to be as it has to."""
+    """Descriptions of the checks that passed."""
     remarks: tuple[str, ...]
     unverified: tuple[str, ...] = ()
     """The promotions for which there is no evidence that the instance is in sync. They require force."""
@@ -50,7 +50,7 @@ class Readiness(Struct, frozen=True):
 
 
 def is_recent(checks: Iterable[FencingChecked], members: Iterable[str], devices: Iterable[str], now: int) -> bool:
-    """Whether each member has asked each device within the hour."""
+    """Return whether every member has tested every fencing device within the last hour."""
     asked = {
         each.node: {one.device for one in each.answers}
         for each in checks
@@ -60,7 +60,7 @@ def is_recent(checks: Iterable[FencingChecked], members: Iterable[str], devices:
 
 
 def refuse_second(document: Document) -> None:
-    """Raises Failure while there is a drill."""
+    """Raise Failure if another drill is in progress."""
     if (other := drill_mark.read(document)) is not None:
         raise Failure(exit_codes.EXISTS, f"{other.text} is under way, from {other.origin}: there is one at a time")
 
@@ -79,7 +79,10 @@ def unsupported(document: Document, kind: Kind, node: str, origin: str) -> str:
 def readiness(
     document: Document, state: ClusterState, evidence: Evidence, test: FencingTest | None, mark: DrillMark
 ) -> Readiness:
-    """`test`: what the devices have answered within the hour; None: there are none. Raises Failure."""
+    """Run the preflight checks of a drill.
+
+    `test` is a fencing test from the last hour, or None if there are no devices. Raises Failure.
+    """
     refuse_second(document)
     present = Forecaster(document, evidence, mark.began)
     cluster = present.rehearsal.cluster
@@ -124,7 +127,10 @@ def readiness(
 
 
 def _foretold(document: Document, present: Forecaster, evidence: Evidence, mark: DrillMark) -> tuple[Loss, bool]:
-    """With whether the drill's standby would count. A node that goes in good order is no loss: it is decided about."""
+    """Return the predicted outcome, and whether the drill's standby attribute would take effect.
+
+    A move or stop is simulated as a change of the CIB rather than as a node failure.
+    """
     if mark.kind == "reset":
         return present.of_nodes(mark.node), True
     supposed = document.copy()
@@ -158,7 +164,7 @@ def _of_node(cluster: Cluster, node: Node, *, is_heeded: bool) -> Iterator[str]:
 
 
 def _is_missing(node: Node) -> bool:
-    """Guests are resources, and a remote node whose connection is stopped on request is meant to be away."""
+    """Return whether a node is unexpectedly offline. Guest nodes and disabled remote nodes do not count."""
     is_unwanted = node.connection is not None and node.connection.settings.target_role == STOPPED
     return not (node.is_guest or is_unwanted) and (not node.online or node.unclean or node.pending or node.shutdown)
 
@@ -178,7 +184,7 @@ def _of_fencing(document: Document, test: FencingTest | None, mark: DrillMark) -
     nodes = fenceable_nodes(document)
     unreached = unreached_nodes(fencing, list(voters(document)), nodes)
     yield from (advice.add_device(name).after(f"nothing can fence {name}") for name in unreached)
-    # One that has no device may count on its watchdog.
+    # A node without a device may rely on its watchdog.
     failing = (name for name in (test.out_of_reach if test else ()) if devices_for(fencing, name))
     yield from (advice.REPAIR_DEVICE.after(f"nothing can fence {name}") for name in failing)
     if test is not None:

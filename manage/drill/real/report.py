@@ -1,4 +1,4 @@
-"""What was foretold of a drill beside what happened, for somebody who was not there (pure)."""
+"""Builds and formats the report of a live drill, which compares the prediction with the result."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _NONE = "none noticed"
 
 
 class Plan(Struct, frozen=True):
-    """All that is known before anything is done."""
+    """The plan of a live drill, including the results of its preflight checks."""
 
     mark: DrillMark
     cluster: str
@@ -41,22 +41,22 @@ class Plan(Struct, frozen=True):
 
 
 class Away(Struct, frozen=True):
-    """Nobody looks all the time, so that a time has two bounds."""
+    """The lower and upper bound of a downtime. Periodic checks cannot measure it exactly."""
 
     at_least_ms: int
     at_most_ms: int
 
 
 class ServiceRow(Struct, frozen=True):
-    """One service, as the cluster has seen it."""
+    """The predicted and actual placement and downtime of one service."""
 
     service: str
     before: tuple[str, ...]
     foretold: tuple[str, ...] | None
-    """None: it was not to be interrupted."""
+    """The predicted nodes, or None if no interruption was predicted."""
     foretold_away_ms: int
     without: tuple[str, ...] | None
-    """Where it ran without the node; None: the drill did not get so far."""
+    """The nodes that ran the service after the failover, or None if the drill ended earlier."""
     away: Away
     at_end: tuple[str, ...]
     away_on_return: Away
@@ -67,7 +67,7 @@ class ServiceRow(Struct, frozen=True):
 
 
 class ClientRow(Struct, frozen=True):
-    """One question."""
+    """The downtime that one client probe measured."""
 
     service: str
     asked: str
@@ -79,7 +79,7 @@ class ClientRow(Struct, frozen=True):
 
 
 class Report(Struct, frozen=True):
-    """Times are milliseconds since the epoch."""
+    """The result of a live drill. Times are in milliseconds since the epoch."""
 
     verdict: Verdict
     troubles: tuple[str, ...]
@@ -100,7 +100,10 @@ class Report(Struct, frozen=True):
     clients: tuple[ClientRow, ...]
     unasked: dict[str, str]
     incidents: tuple[str, ...] | None
-    """As `crm history incidents` tells them; None: they could not be read, and the services' times are not known."""
+    """The incidents as `crm history incidents` describes them.
+
+    None if they could not be read, in which case the downtimes are unknown.
+    """
     is_undone: bool
     unverified: tuple[str, ...] = ()
     """The promotions that were forced without evidence that the instance was in sync."""
@@ -110,7 +113,7 @@ class Report(Struct, frozen=True):
 def report(
     plan: Plan, course: Course, answers: Sequence[Answers], incidents: Sequence[Incident] | None, version: str, now: int
 ) -> Report:
-    """`incidents`: those since it began."""
+    """Build the report of a finished drill. `incidents` are the incidents since the drill began."""
     mark, fates = plan.mark, {each.service: each for each in plan.readiness.loss.fates}
     outages: dict[str, list[Outage]] = {}
     for outage in (one for each in incidents or () for one in each.outages):
@@ -161,7 +164,7 @@ def _recorded_faults(incidents: Iterable[Incident], kind: Kind) -> Iterator[str]
 
 
 def _aways(outages: Iterable[Outage], began: int, turned_at: int, now: int) -> tuple[Away, Away]:
-    """On the way out, and on the way back. An outage belongs to the one on which it was noticed."""
+    """Return the total downtime of the failover and of the failback. An outage counts where it was detected."""
     sums = [[0, 0], [0, 0]]
     for each in outages:
         is_back = bool(turned_at) and (each.down_at or each.well_at) >= turned_at
@@ -187,7 +190,7 @@ def _deviation(row: ServiceRow) -> str:
 
 
 def announcement(plan: Plan) -> Iterator[str]:
-    """What somebody has to know who is to agree."""
+    """Yield the description of the drill that is shown before the user confirms it."""
     mark, fates = plan.mark, plan.readiness.loss.fates
     yield f"{mark.node} {_DEEDS[mark.kind]}; " + ("this is foretold:" if fates else "no service is to be interrupted.")
     if fates:
@@ -200,7 +203,7 @@ def announcement(plan: Plan) -> Iterator[str]:
 
 
 def lines(told: Report) -> Iterator[str]:
-    """The report in words."""
+    """Yield the report as lines of text."""
     yield f"Drill --{told.kind} {told.node}: {told.verdict if told.verdict != 'failed' else 'FAILED'}"
     yield from _indented(dict.fromkeys((*told.troubles, *told.deviations)))
     if told.unverified:
@@ -228,7 +231,7 @@ def _timeline(steps: Iterable[Step]) -> list[str]:
 
 
 def _downtimes(told: Report, row: ServiceRow) -> list[str]:
-    """Return one figure for the way out and one for the way back.
+    """Return a service's formatted downtime for the failover and for the failback.
 
     A client's measurement takes precedence, unless a standby may have answered while there was no primary.
     """
@@ -287,7 +290,7 @@ def _unasked(unasked: dict[str, str]) -> list[str]:
 
 
 def _away(away: Away) -> str:
-    """Rounded outwards, so that what is said stays true."""
+    """Format a downtime. The bounds are rounded outwards, so that the range contains the true value."""
     least, most = away.at_least_ms // 100 / 10, -(-away.at_most_ms // 100) / 10
     return "" if not most else f"{least:.1f} to {most:.1f} s" if least else f"at most {most:.1f} s"
 
