@@ -180,22 +180,28 @@ class Forecaster:
             both = combinations(self.nodes, 2)
             losses += [self.of_nodes(*each) for each in both if not set(each).issuperset(self._members)]
         elif len(self.nodes) > TWO_NODES:
-            left_out.append("pairs of nodes were left out: 'crm cluster drill --pairs' has them")
+            left_out.append(
+                "simultaneous failures of two nodes were not simulated. To include them, run 'crm cluster "
+                "drill --pairs'"
+            )
         losses += [*self._of_links(), *self._of_devices(), *self._of_arbiter()]
         since = min((each.since for each in self._evidence.starts if each.since), default=0)
         return Forecast(str(self._document.version), self._now, tuple(sorted(losses, key=_rank)), since, (*left_out,))
 
     def _left_out(self) -> Iterator[str]:
         if not self.nodes:
-            yield "no node is online in this status, so that none can be lost"
+            yield "no node failures were simulated, because no node is online in this CIB"
         if unserved := [each.name for each in self.rehearsal.services if not each.is_served and each.state != "off"]:
-            yield f"not served or not watched now, and so left out: {some(unserved)}"
+            yield f"services that were omitted because they are down or not monitored: {some(unserved)}"
         if self._evidence.messaging is None:
-            yield "links, the arbiter and the answers of devices are known only to a running cluster"
+            yield "links, the arbiter and fencing test results are available only from a running cluster"
         elif self._evidence.messaging.engine == "corosync" and self._evidence.votes is None:
-            yield "corosync.conf was not read: each node is taken to have one vote, and one of two to go on alone"
+            yield (
+                "corosync.conf was not read. The prediction assumes one vote per node, and that a two-node "
+                "cluster keeps quorum with one node"
+            )
         if not self._evidence.deadtime_ms:
-            yield "times are without the time that it takes to notice a loss"
+            yield "the downtime estimates exclude the time needed to detect the failure"
 
     # nodes
 
@@ -203,7 +209,7 @@ class Forecaster:
         """Predict the outcome if the given nodes lose power at the same time and stay off."""
         left = [name for name in self._members if name not in lost]
         if not left:
-            fates = tuple(Fate(each.name, each.nodes, (), 0, why="no member is left") for each in self._served)
+            fates = tuple(Fate(each.name, each.nodes, (), 0, why="no cluster node remains") for each in self._served)
             loss = Loss("pair" if lost[1:] else "node", lost, WRONG if fates else WELL, fates)
             return _advised(loss, [self._more_nodes(len(self._members))] if fates else [])
         with paused_collector():
@@ -264,11 +270,12 @@ class Forecaster:
         """Yield the problems that block all recovery: nodes that cannot be fenced, and loss of quorum."""
         if unfenced:
             yield (
-                f"nothing can fence {some(unfenced)}: the cluster waits until somebody says that it is off",
+                f"no device can fence {some(unfenced)}, so failover waits until an administrator "
+                "confirms the fencing manually",
                 advice.add_device(some(unfenced)),
             )
         if not ending.quorate and self._cluster.quorum_policy != "ignore":
-            yield "the nodes that are left have no quorum", self._more_nodes(len(set(lost) & set(self._members)))
+            yield "the remaining nodes would have no quorum", self._more_nodes(len(set(lost) & set(self._members)))
 
     def _dangers(self, lost: Collection[str], ending: Ending, fates: list[Fate], device: str) -> Iterator[Trouble]:
         """Yield the risks of the scheduler's recovery plan, such as overload or promotion of an outdated replica."""
@@ -276,11 +283,12 @@ class Forecaster:
             mend = advise(f"Allow the resources that {some(others)} depends on to run on another node")
             if not ending.quorate:
                 mend = advice.STOP_WITHOUT_QUORUM
-            yield f"{some(others)} would be fenced, too", mend
+            yield f"{some(others)} would also be fenced", mend
         yield from self._overloaded(ending)
         if device == "failed":
             yield (
-                f"no device for {some(ending.fenced)} answered the last time: then nothing moves",
+                f"no fencing device for {some(ending.fenced)} passed its last test, and failover cannot "
+                "proceed without fencing",
                 advice.REPAIR_DEVICE,
             )
         yield from (promotion_risk(fate, each) for fate in fates for each in fate.arrivals if not each.is_in_step)
@@ -290,8 +298,11 @@ class Forecaster:
             is_alone = all(name in lost for name in self._members if name != status.node)
             if is_alone and pings and not any(link.peers_heard for link in pings):
                 yield (
-                    f"{status.node} reaches no address of ping: if the other node does, it takes itself for cut off",
-                    advise(f"Check why {status.node} gets no answer to '{pings[0].name}' of ha.cf"),
+                    f"{status.node} cannot reach any ping node, so it would consider itself isolated if "
+                    "the other node can",
+                    advise(
+                        f"Check why {status.node} gets no reply from the address in the ha.cf line '{pings[0].name}'"
+                    ),
                 )
 
     def _fates(self, lost: Collection[str], ending: Ending) -> tuple[list[Fate], list[Fate]]:
@@ -401,7 +412,7 @@ class Forecaster:
             has = self._cluster.node_by_name[node.lower()].utilization
             for kind in (kind for kind in sorted(needs) if needs[kind] > has.get(kind, needs[kind])):
                 yield (
-                    f"{node} has too little {kind}: {needs[kind]} would be needed, of {has[kind]}",
+                    f"{node} would have too little {kind}: {needs[kind]} required, {has[kind]} available",
                     advice.add_capacity(node, kind),
                 )
 
@@ -441,9 +452,9 @@ class Forecaster:
             checks = [each for each in self._evidence.checks if any(one.device == device.id for one in each.answers)]
             is_good = device.id not in failed
             said = "not asked" if not checks else "answered" if is_good else "failed"
-            troubles = [] if is_good else [("it failed the last time that it was asked", advice.REPAIR_DEVICE)]
+            troubles = [] if is_good else [("the device failed its last test", advice.REPAIR_DEVICE)]
             if bare:
-                remark = f"nothing else can fence {some(bare)}: lost as well, its services stay down"
+                remark = f"no other device can fence {some(bare)}, so services could not fail over from there"
                 troubles.append((remark, advice.SECOND_DEVICE))
             at = max((each.checked_at for each in checks), default=0)
             yield _troubled(Loss("device", (device.id,), WELL, device=said, device_at=at), RISK, troubles)
@@ -463,7 +474,7 @@ class Forecaster:
             cut = [peer for peer in peers if peer in heard[name] and not any(peer in heard[each] for each in others)]
             mend = advice.SECOND_LINK
             if others:
-                mend = advise(f"Find out why {some(cut)} is not heard on {some(others)}", "crm cluster check")
+                mend = advise(f"Find out why {some(cut)} cannot be reached on {some(others)}", "crm cluster check")
             found = self._split(cut, mend) if cut else Loss("link", (), WELL)
             yield replace(found, kind="link", names=(name,))
 
@@ -474,19 +485,22 @@ class Forecaster:
         if sum(self._has_quorum(side) for side in (near, *([name] for name in cut))) > 1:
             return self._race(mend)
         if self._has_quorum(near):
-            found, remark = self.of_nodes(*cut), f"{some(cut)} is heard on no other link"
+            found, remark = self.of_nodes(*cut), f"{some(cut)} cannot be reached on any other link"
         elif winner := next((name for name in cut if self._has_quorum([name])), None):
             found = self.of_nodes(*(name for name in self._members if name != winner))
-            remark = f"the nodes lose each other, and {winner} has quorum"
+            remark = f"the cluster would be partitioned, and {winner} would keep quorum"
         else:
             found = self._without_quorum([near, *([name] for name in cut)])
-            remark = f"no part of the cluster has quorum: no-quorum-policy is {policy}"
+            remark = f"no partition would have quorum (no-quorum-policy={policy})"
             if policy == "ignore" and self._fences:
-                return _troubled(found, WRONG, [(f"{remark}, and all have each other fenced", mend)])
+                return _troubled(found, WRONG, [(f"{remark}, and the nodes would fence each other", mend)])
             if policy != "ignore":
                 return _troubled(found, RISK, [(remark, mend)])
         if not self._fences and policy in ("ignore", "freeze"):
-            twice = f"without fencing, and with no-quorum-policy={policy}, services would run on both sides"
+            twice = (
+                f"without fencing, and with no-quorum-policy={policy}, services would run in both partitions "
+                "(split brain)"
+            )
             return _troubled(found, WRONG, [(remark, mend), (twice, advice.SET_UP_FENCING)])
         return _troubled(found, RISK, [(remark, mend)])
 
@@ -509,16 +523,18 @@ class Forecaster:
 
         Resource placement is not predicted.
         """
-        loss, lose = Loss("link", (), WELL), "the nodes lose each other, and"
+        loss, lose = Loss("link", (), WELL), "the cluster would be partitioned, and"
         if self._fences and all(name in self._unreached for name in self._members):
-            remark = f"{lose} neither can have the other fenced: nothing is recovered until somebody acts"
+            remark = f"{lose} neither node could fence the other, so recovery would need an administrator"
             return _troubled(loss, RISK, [(remark, mend), (remark, advice.SET_UP_FENCING)])
         if self._arbiter and (self._fences or self._cluster.quorum_policy not in ("ignore", "freeze")):
-            remark = f"{lose} the arbiter chooses one; neither goes on if it is reached over this link, too"
+            remark = (
+                f"{lose} the arbiter would choose one node. Neither continues if the arbiter also depends on this link"
+            )
             return _troubled(loss, RISK, [(remark, mend)])
         if self._fences:
-            return _troubled(loss, RISK, [(f"{lose} one has the other fenced", mend)])
-        remark = f"{lose} without fencing both may start everything"
+            return _troubled(loss, RISK, [(f"{lose} one node would fence the other", mend)])
+        remark = f"{lose} without fencing both nodes could start all resources (split brain)"
         way = advice.STOP_WITHOUT_QUORUM if self._arbiter else advice.WORKING_ARBITER
         return _troubled(loss, WRONG, [(remark, mend), (remark, advice.SET_UP_FENCING), (remark, way)])
 
@@ -527,25 +543,31 @@ class Forecaster:
             return
         loss = Loss("arbiter", (self._evidence.arbiter,), WELL)
         if self._evidence.is_arbiter_silent:
-            yield _troubled(loss, RISK, [("it does not answer now, and no row counts on it", self._mend_arbiter())])
+            yield _troubled(
+                loss,
+                RISK,
+                [("the arbiter is not responding, so all predictions assume that it is down", self._mend_arbiter())],
+            )
         elif self._votes.device:
             yield self._without_device(loss)
         elif self._fences:
             yield loss
         else:
-            remark = "until it is back, nodes that lose each other both start everything"
+            remark = "while the arbiter is down, a network partition makes both nodes start all resources (split brain)"
             yield _troubled(loss, RISK, [(remark, advice.SET_UP_FENCING)])
 
     def _without_device(self, loss: Loss) -> Loss:
         votes = self._votes.without_device(self._voters)
         if not votes.suffice(self._members, self._members, self._voters):
             loss = replace(self._without_quorum([self._members]), kind=loss.kind, names=loss.names)
-            return _troubled(loss, RISK, [("the members have no quorum without it", self._more_nodes(0))])
+            return _troubled(
+                loss, RISK, [("the cluster would lose quorum without the quorum device", self._more_nodes(0))]
+            )
         rests = ([name for name in self._members if name != lost] for lost in self._members)
         if all(votes.suffice(left, self._members, self._voters) for left in rests):
             return loss
         mend = advice.WATCH_QUORUM_DEVICE
-        return _troubled(loss, RISK, [("until it is back, the loss of a node ends quorum", mend)])
+        return _troubled(loss, RISK, [("while the quorum device is down, a node failure causes loss of quorum", mend)])
 
 
 def promotion_risk(fate: Fate, promotion: Arrival) -> Trouble:

@@ -110,5 +110,5 @@ def play(request: Request) -> Generator[Model | Played, None, None]:
         if code:
             complaints.seek(0)
             said = complaints.read().decode(errors="replace").strip().rpartition("\n")[2]
-            how = f"was ended by signal {-code}" if code < 0 else f"failed: {said}"
+            how = f"was killed by signal {-code}" if code < 0 else f"failed: {said}"
             raise Failure(exit_codes.SOFTWARE, f"the simulator {how}")

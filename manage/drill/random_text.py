@@ -26,20 +26,22 @@ def report(tally: Tally, seed: Played | None = None) -> Iterator[str]:
         yield from _finding(number, found, tally.seeds if seed is None else 0)
         yield ""
     yield progress(tally)
-    yield from (f"played with: {each}" for each in tally.played)
-    yield from (f"not played: {each}" for each in tally.left_out)
+    yield from (f"simulated with: {each}" for each in tally.played)
+    yield from (f"not simulated: {each}" for each in tally.left_out)
     for why in dict.fromkeys(tally.absent.values()):
         names = some((name for name, each in tally.absent.items() if each == why), 8)
-        yield f"not played: {names}, down before any fault: {why}"
+        yield f"not simulated: {names} (down before the first fault): {why}"
 
 
 def progress(tally: Tally) -> str:
     """Return a one-line summary with the number of problems, the simulated time, the faults and the seeds."""
-    found = "Nothing found" if not tally.found else f"{len(tally.found)} found"
+    found = (
+        ("No problems found") if not tally.found else f"{len(tally.found)} problem{'s' * (len(tally.found) != 1)} found"
+    )
     last = tally.first_seed + tally.seeds - 1
     seeds = f"seeds {tally.first_seed} to {last}" if tally.seeds > 1 else f"seed {last}" if tally.seeds else "no seed"
     faults = f"{tally.faults.total()} fault{'s' * (tally.faults.total() != 1)}"
-    return f"{found} in {in_words(tally.lasted_ms // 1000)} of the cluster's time: {faults}, {seeds}"
+    return f"{found} in {in_words(tally.lasted_ms // 1000)} of simulated time: {faults}, {seeds}"
 
 
 def chain(events: Sequence[Event]) -> Iterator[str]:
@@ -52,11 +54,11 @@ def _finding(number: int, found: Found, seeds: int) -> Iterator[str]:
     finding = found.finding
     yield f"{number}. {finding.text}"
     if others := [name for name in found.subjects if name != finding.subject]:
-        yield f"    the same happened to {some(others, 8)}"
-    yield from (f"    to mend it: {each}" for each in finding.mends)
+        yield f"    also affected: {some(others, 8)}"
+    yield from (f"    advice: {each}" for each in finding.mends)
     if not seeds:
         return
-    yield f"    in {found.seeds} of {seeds} seeds; to see it again: crm cluster drill --seed {found.seed}"
+    yield f"    in {found.seeds} of {seeds} seeds; to reproduce, run: crm cluster drill --seed {found.seed}"
     events = finding.chain
     if len(events) <= CHAIN_MAX:
         yield from chain(events)
@@ -64,5 +66,5 @@ def _finding(number: int, found: Found, seeds: int) -> Iterator[str]:
     between = events[_BEGINNING : _BEGINNING - CHAIN_MAX]
     faults = [each for each in between if each.is_fault]
     yield from chain((*events[:_BEGINNING], *faults))
-    yield f"{'':14}({len(between) - len(faults)} events are left out)"
+    yield f"{'':14}({len(between) - len(faults)} events omitted)"
     yield from chain(events[_BEGINNING - CHAIN_MAX :])

@@ -10,9 +10,9 @@ from manage.ground.durations import in_words
 from manage.replication.replicas import Sync
 from manage.status.finding import WELL
 
-HEAD = ("loss of", "is", "then", "away for", "started there", "replica", "device")
-SERVICES_HEAD = ("service", "now", "then", "away for", "started there", "replica")
-CERTAIN = "'then' is what the policy engine decides; the columns behind it tell what was seen before"
+HEAD = ("loss of", "is", "then", "downtime", "last start there", "replica", "device")
+SERVICES_HEAD = ("service", "now", "then", "downtime", "last start there", "replica")
+CERTAIN = "'outcome' is computed by the scheduler; the columns after it are based on past observations"
 
 
 def cells(loss: Loss, now: int) -> tuple[str, ...]:
@@ -26,7 +26,7 @@ def alarming_columns(loss: Loss) -> list[str]:
     """Return the headings of the cells that deserve emphasis."""
     arrivals = [each for fate in loss.fates for each in fate.arrivals]
     alarms = {
-        "started there": any(not each.last_at for each in arrivals),
+        "last start there": any(not each.last_at for each in arrivals),
         "replica": any(not each.is_in_step for each in arrivals),
         "device": loss.device in ("failed", "none"),
     }
@@ -49,7 +49,7 @@ def then(loss: Loss) -> str:
         targets.setdefault(_movement(fate), []).append(fate.service)
     if len(targets) > 2:
         return f"{len(fates)} services to {len({node for each in fates for node in each.after})} nodes"
-    unmoved = "nothing moves" if loss.kind != "link" or loss.level == WELL else "not certain"
+    unmoved = "nothing moves" if loss.kind != "link" or loss.level == WELL else "unpredictable"
     return "; ".join(f"{some(names, 2)} {movement}" for movement, names in targets.items()) or unmoved
 
 
@@ -58,13 +58,17 @@ def reasons(loss: Loss) -> list[str]:
     untried = (f"{each.resource} on {each.node}" for fate in loss.fates for each in fate.arrivals if not each.last_at)
     never = some(dict.fromkeys(untried))
     whys = (f"{each.service}: {each.why}" for each in loss.fates if each.why)
-    return [*loss.remarks, *whys, *([f"never started or promoted there: {never}"] if never else [])]
+    return [*loss.remarks, *whys, *([f"never started or promoted on the failover node: {never}"] if never else [])]
 
 
 def footnotes(forecast: Forecast) -> list[str]:
     """Return the notes that explain the limits of the predictions."""
     since = time.strftime("%Y-%m-%d", time.localtime(forecast.starts_since))
-    known = f"starts are known since {since}" if forecast.starts_since else "only starts that the status has are known"
+    known = (
+        f"resource starts have been recorded since {since}"
+        if forecast.starts_since
+        else ("only the resource starts in the CIB status are known")
+    )
     return [f"{CERTAIN}; {known}", *forecast.left_out]
 
 
@@ -107,7 +111,7 @@ def _movement(fate: Fate) -> str:
 
 def _below(loss: Loss) -> Iterator[str]:
     yield from (f"    {each}" for each in reasons(loss))
-    yield from (f"    to mend it: {each}" for each in loss.mends)
+    yield from (f"    advice: {each}" for each in loss.mends)
 
 
 def _away(fates: Sequence[Fate]) -> str:
@@ -128,8 +132,8 @@ def _started(arrivals: Sequence[Arrival], now: int) -> str:
 def _replica(arrivals: Sequence[Arrival]) -> str:
     states = {each.sync for each in arrivals if each.sync is not None}
     if all(each.has_all_data for each in states):
-        return "in step" if states else ""
-    return "unknown" if all(each.has_all_data or each is Sync.UNKNOWN for each in states) else "NOT in step"
+        return "in sync" if states else ""
+    return "unknown" if all(each.has_all_data or each is Sync.UNKNOWN for each in states) else "NOT in sync"
 
 
 def _ago(at: int, now: int) -> str:

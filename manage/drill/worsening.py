@@ -128,7 +128,10 @@ class Night:
                 return _change(since[first - 1], since[first])
             if since and first == 0 and _number(since[0]) <= before.version:
                 return self._of_the_state(before)
-        return f"the configuration was changed since version {'.'.join(map(str, before.version))}, in steps not kept"
+        return (
+            f"the configuration has changed since version {'.'.join(map(str, before.version))}, but the "
+            "intermediate versions are not available"
+        )
 
     def _with(self, one: KeptVersion) -> dict[Key, DrillAnswer]:
         """Simulate the regressed scenarios with an archived configuration and the current status. Raises Failure."""
@@ -151,8 +154,8 @@ class Night:
         come = [name for name in self._online if name not in before.online]
         failed = [each for each in self._failures if each not in before.failures]
         changes = (("offline", gone), ("failed", failed), ("online", come))
-        said = "; ".join(f"{word} since then: {some(names)}" for word, names in changes if names)
-        return f"no change of the configuration{f'; {said}' if said else ''}"
+        said = "; ".join(f"{word} since the last drill: {some(names)}" for word, names in changes if names)
+        return f"not a configuration change{f'; {said}' if said else ''}"
 
 
 def _going_on(now: DrillAnswer, before: DrillAnswer | None) -> DrillAnswer:
@@ -171,7 +174,7 @@ def _how(loss: Loss, before: DrillAnswer | None) -> str:
         return f"would leave {some(down)} down{f' ({why})' if why else ''}"
     if before is not None and _is_slower(now, before) and (now.level, now.remarks) == (before.level, before.remarks):
         times = (in_words(round(each.away_ms / 1000)) for each in (now, before))
-        return "would keep services away for about {}, not {}".format(*times)
+        return "would cause about {} of downtime instead of {}".format(*times)
     return f"is a risk ({'; '.join(reasons[:2])})"
 
 
@@ -190,7 +193,7 @@ def _alert(told: Sequence[tuple[str, DrillAnswer]]) -> str:
     for title, answer in told[:TRACED_MAX]:
         causes.setdefault(answer.cause, []).append(f"the loss of {title} {answer.how}")
     parts = [", and ".join(losses) + (f"; cause: {cause}" if cause else "") for cause, losses in causes.items()]
-    more = [f"{len(told) - TRACED_MAX} more got worse"] if told[TRACED_MAX:] else []
+    more = [f"{len(told) - TRACED_MAX} more scenarios have become worse"] if told[TRACED_MAX:] else []
     return "; ".join([*parts, *more])
 
 

@@ -163,12 +163,12 @@ def _ties(document: Document, services: Sequence[Service]) -> Iterator[tuple[str
 
 def _why_not(parts: list[ConfiguredResource], addresses: list[str], *, is_too_many: bool, is_lent: bool) -> str:
     if is_too_many:
-        return f"no more than {QUESTIONS_MAX} ports are asked"
+        return f"at most {QUESTIONS_MAX} ports can be checked"
     if any(map(_blocks, parts)):
-        return "it would block a host that connects without logging in"
+        return "the database would block a host that connects without logging in"
     if not addresses:
-        return "its parameters name no address"
-    return "it has no port of its own" if is_lent else "its parameters name no port"
+        return "no IP address was found in its parameters"
+    return "it has no port of its own" if is_lent else "no port was found in its parameters"
 
 
 def ask(question: Question) -> str:
@@ -184,7 +184,7 @@ def ask(question: Question) -> str:
                 code = process.wait(COMMAND_S)
             except subprocess.TimeoutExpired:
                 os.killpg(process.pid, signal.SIGKILL)
-                return f"no end within {COMMAND_S:g} s"
+                return f"timed out after {COMMAND_S:g} s"
     except OSError as error:
         return str(error)
     return f"exit code {code}" if code else ""
@@ -215,7 +215,7 @@ def tried(wanted: Questions) -> tuple[Questions, list[str]]:
     unasked, wrong = dict(wanted.unasked), []
     for each, why in whys.items():
         if why and each.command:
-            wrong.append(f"'{each.command}' fails already ({why})")
+            wrong.append(f"the check '{each.command}' already fails before the drill ({why})")
         elif why and not (each.is_guessed and each.service in answering):
             before = f"{unasked[each.service]}; " if each.service in unasked else ""
             unasked[each.service] = f"{before}{each.text} did not answer before the drill ({why})"

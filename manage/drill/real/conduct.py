@@ -66,7 +66,7 @@ def prepare(
         client = backend.client()
         refuse_second(backend.parsed())
         if reason := unsupported(backend.parsed(), kind, node, client.state().node):
-            raise Failure(exit_codes.ERROR, "the drill does not begin:", (f"  {reason}",))
+            raise Failure(exit_codes.ERROR, "cannot start the drill:", (f"  {reason}",))
         evidence = gather(backend, replication=False)
         test = _test_of_devices(backend, evidence, tell)
         is_reached = node in client.state().members
@@ -93,7 +93,7 @@ def _test_of_devices(backend: Backend, evidence: Evidence, tell: Callable[[str],
     is_known = is_recent(evidence.checks, backend.client().state().members, devices, int(time.time()))
     if is_known and (last := ask_all_devices(backend, last=True)).is_good:
         return last
-    return ask_all_devices(backend, lambda member: tell(f"asking the fencing devices from {member}"))
+    return ask_all_devices(backend, lambda member: tell(f"testing the fencing devices from {member}"))
 
 
 def keep(told: Report) -> Path:
@@ -137,7 +137,7 @@ class Drill:
         self._backend.apply(drill_mark.write(self._backend.parsed(), self._mark))
         began = self._now()
         course = Course(self._mark, self._foretold_ms, began)
-        course.steps.append(Step(began, "what has to be undone is written down"))
+        course.steps.append(Step(began, "saved the rollback information in the CIB"))
         alive = threading.Thread(target=self._say_alive, daemon=True)
         alive.start()
         clients = Clients(self._plan.questions.asked, self._now)

@@ -110,7 +110,7 @@ class Course:
         if sight is None:
             self._calm_since = None
             if now - self._seen_at >= BLIND_MS:
-                self._trouble(f"the cluster does not answer on {self._mark.origin} any more", now)
+                self._trouble(f"the controller on {self._mark.origin} stopped responding", now)
                 self.is_over = True
             return []
         self._seen_at, self.at_end = now, sight.places
@@ -139,13 +139,17 @@ class Course:
         for sentence in sight.mishaps:
             self._trouble(sentence, now)
         for other in sight.missing:
-            self.break_off(f"{other} went missing meanwhile", now)
+            self.break_off(f"{other} went offline during the drill", now)
         if not sight.has_mark and not self._is_judged:
-            self.break_off("its mark is gone: the DC has taken it back, or somebody has deleted it", now)
+            self.break_off(
+                "the drill's record is no longer in the CIB: the DC rolled the drill back, or a user "
+                "deleted the record",
+                now,
+            )
         if kind == "move" and not sight.is_online:
-            self.break_off(f"{node} went missing meanwhile", now)
+            self.break_off(f"{node} went offline during the drill", now)
         if self._was_held and not sight.is_held and not self.turned_at:
-            self.break_off(f"somebody has changed the standby of {node}", now)
+            self.break_off(f"the standby attribute of {node} was changed during the drill", now)
         self._was_held = self._was_held or sight.is_held
         if not self._is_ordered or self._is_gone:
             return
@@ -154,7 +158,7 @@ class Course:
         self._was_leaving = self._was_leaving or sight.is_leaving
         if was_away or not sight.is_member:
             self._is_gone, self._calm_since = True, None
-            self._tell(f"{node} is out of the cluster", now)
+            self._tell(f"{node} has left the cluster", now)
         elif sight.refusal or (kind == "stop" and not self._was_leaving and now - self._began >= BEGIN_MS):
             self._is_ordered = False
             self.break_off(sight.refusal or f"{node} did not begin to stop", now)
@@ -162,16 +166,16 @@ class Course:
     def _out(self, sight: Sight, now: int) -> list[Act]:
         node, kind = self._mark.node, self._mark.kind
         if now - self._began >= self._out_ms:
-            self.break_off(f"the cluster did not come to rest within {self._out_ms // 60_000} min", now)
+            self.break_off(f"the cluster did not become idle within {self._out_ms // 60_000} min", now)
             return self._back(sight, now)
         if kind != "move" and not self._is_ordered:
             self._is_ordered = True
-            self._tell(f"{node} is being reset" if kind == "reset" else f"the software of {node} is being stopped", now)
+            self._tell(f"{node} is being reset" if kind == "reset" else f"stopping the cluster software on {node}", now)
             return [Act.RESET if kind == "reset" else Act.STOP]
         if kind != "move" and not self._is_gone:
             return []
         if not sight.is_held:
-            self._tell(f"{node} is put in standby" + ("" if kind == "move" else ", in case it is back early"), now)
+            self._tell(f"putting {node} in standby" + ("" if kind == "move" else " to prevent an early failback"), now)
             return [Act.HOLD]
         if not self._is_at_rest(sight, now, f"without {node}", is_ready=not sight.is_unclean):
             return []
@@ -188,13 +192,13 @@ class Course:
             is_here = sight.is_online and not sight.is_leaving and not is_to_go
             if is_here and self._is_gone:
                 self._has_returned = True
-                self._tell(f"{node} is back", now)
+                self._tell(f"{node} has rejoined", now)
             # The drill did not stop the node, so it does not wait for it.
             is_lost = self._mark.kind == "move" and not sight.is_online
             is_ready = (is_here or is_lost) and not sight.is_held
             self._is_judged = self._is_at_rest(sight, now, "at the end", is_ready=is_ready)
             if is_late and not self._is_judged:
-                what = "the cluster did not come to rest" if is_here else f"{node} did not come back"
+                what = "the cluster did not become idle" if is_here else f"{node} did not rejoin"
                 self._trouble(f"{what} within {RETURN_MS // 60_000} min", now)
                 self._is_judged = True
         if self._is_judged:
@@ -203,7 +207,7 @@ class Course:
             return [] if self.is_over else [Act.ERASE]
         acts = [Act.RELEASE] if sight.is_held else []
         if sight.is_held:
-            self._tell(f"the standby of {node} is ended", now)
+            self._tell(f"taking {node} out of standby", now)
         if self._is_gone and not sight.is_member and self._mark.by_ssh and now >= self._start_at:
             self._start_at = now + START_EVERY_MS
             acts.append(Act.START)
@@ -223,13 +227,13 @@ class Course:
             if now - self._calm_since < SYNC_MS:
                 self._tell(f"waiting for the replicas to be in sync {when}", now)
                 return False
-            self._trouble(f"not in sync {when}: {some(sight.unsynced)}", now)
+            self._trouble(f"replicas not in sync {when}: {some(sight.unsynced)}", now)
         if down:
-            self._trouble(f"not served {when}: {some(down)}", now)
+            self._trouble(f"services down {when}: {some(down)}", now)
         if sight.silent:
-            self._trouble(f"no answer {when}: {some(sight.silent)}", now)
+            self._trouble(f"client checks failing {when}: {some(sight.silent)}", now)
         if not down and not sight.silent:
-            self._tell(f"{when} every service runs", now)
+            self._tell(f"all services are running {when}", now)
         return True
 
     def _turn(self, now: int) -> None:

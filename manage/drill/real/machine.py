@@ -35,21 +35,24 @@ class WayBack(Struct, frozen=True):
 def way_back(kind: Kind, node: str) -> WayBack:
     """Determine how the node can rejoin after the drill, without changing anything."""
     if kind == "move":
-        return WayBack(f"the standby of {node} is ended")
+        return WayBack(f"{node} is taken out of standby")
     (looked,) = run_on([node], ["sh", "-c", _LOOK, node], _ANSWER_S)
     if looked.reached and looked.code:
-        return WayBack("", objection=f"{node} could not start again: {why(looked)}")
+        return WayBack("", objection=f"the cluster software on {node} would fail to restart: {why(looked)}")
     if kind == "stop" and not looked.reached:
-        return WayBack("", objection=f"no command can be run on {node}: {why(looked)}")
+        return WayBack("", objection=f"cannot run commands on {node}: {why(looked)}")
     by_ssh = not run_on([node], ["sh", "-c", "command -v crm"], _ANSWER_S, by_ssh=True)[0].code
     if kind == "stop":
-        return WayBack(f"{node} starts its software again by itself", by_ssh)
+        return WayBack(f"{node} restarts the cluster software automatically", by_ssh)
     if "boots" in looked.out.split():
-        return WayBack(f"{node} starts its software when it boots", by_ssh)
+        return WayBack(f"{node} starts the cluster software at boot", by_ssh)
     if by_ssh:
-        return WayBack(f"the software of {node} is started over ssh", by_ssh)
+        return WayBack(f"the cluster software on {node} is started over ssh", by_ssh)
     known = "does not start" if looked.reached else "is not known to start"
-    text = f"{node} {known} its software when it boots, and ssh does not reach it: enter 'crm cluster start' there"
+    text = (
+        f"you must run 'crm cluster start' on {node}, which {known} the cluster software at boot and is not "
+        "reachable over ssh"
+    )
     return WayBack(text)
 
 

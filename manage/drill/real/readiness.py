@@ -31,7 +31,9 @@ from pengine.vocabulary import STOPPED
 
 ANSWERS_HOLD_S = 3600
 _CLOCK_SKEW_S = 60
-_NO_QUORUM = advise("List the remedies", "crm cluster drill").after("the others would have no quorum without {}")
+_NO_QUORUM = advise("Show how to fix this", "crm cluster drill").after(
+    "the remaining nodes would have no quorum without {}"
+)
 
 
 class Readiness(Struct, frozen=True):
@@ -62,7 +64,10 @@ def is_recent(checks: Iterable[FencingChecked], members: Iterable[str], devices:
 def refuse_second(document: Document) -> None:
     """Raise Failure if another drill is in progress."""
     if (other := drill_mark.read(document)) is not None:
-        raise Failure(exit_codes.EXISTS, f"{other.text} is under way, from {other.origin}: there is one at a time")
+        raise Failure(
+            exit_codes.EXISTS,
+            f"{other.text} is in progress, started from {other.origin}. Only one drill can run at a time",
+        )
 
 
 def unsupported(document: Document, kind: Kind, node: str, origin: str) -> str:
@@ -70,9 +75,9 @@ def unsupported(document: Document, kind: Kind, node: str, origin: str) -> str:
     if node in bundle_nodes(document):
         return f"{node} is a replica of a bundle. Name the host of its container instead"
     if kind != "move" and node not in voters(document):
-        return f"{node} is a remote or guest node, for which there is only --move"
+        return f"{node} is a remote or guest node, so only --move is supported"
     if kind != "move" and node == origin:
-        return f"{node} is the node where you are. Run the drill on another member, which can observe it"
+        return f"{node} is the local node. Run the drill from another member, which can observe it"
     return ""
 
 
@@ -98,7 +103,7 @@ def readiness(
         *_of_cluster(state),
         *_of_node(cluster, node, is_heeded=is_heeded),
         *([] if mark.kind == "move" or present.keeps_quorum(node.name) else [_NO_QUORUM.format(node.name)]),
-        *(f"{each.name} is missing" for each in cluster.nodes if each is not node and _is_missing(each)),
+        *(f"{each.name} is not online" for each in cluster.nodes if each is not node and _is_missing(each)),
         *(f"{each.name} {each.text}" for each in services if not each.is_served),
         *(f"{each.service} would stay down{each.why and ': '}{each.why}" for each in loss.fates if not each.after),
         *(loss.remarks if loss.down else ()),
@@ -109,18 +114,22 @@ def readiness(
     ]
     fences = cluster.options.fencing_enabled
     assured = [
-        f"no node is missing ({some(present.nodes, 8)})",
-        "every service runs, and does so at the foretold end",
-        *([f"replicas are in step ({some(replicas, 8)})"] if replicas else []),
-        *(["all fencing devices answered for all nodes within the hour"] if fences and test is not None else []),
+        f"all nodes are online ({some(present.nodes, 8)})",
+        "all services are running, and are predicted to run after the failover",
+        *([f"replicas are in sync ({some(replicas, 8)})"] if replicas else []),
+        *(
+            ["all fencing devices passed a test for all nodes within the last hour"]
+            if fences and test is not None
+            else []
+        ),
     ]
     named = {(each.resource, each.node) for _, each in risky}
     others = (each for each in present.replicas if (each.instance.resource, each.instance.node) not in named)
     remarks = [
         *loss.remarks,
         *_describe(others, "is not known to be in sync", Sync.UNKNOWN, Sync.ASYNCHRONOUS),
-        *([] if fences else ["fencing is off: a stop that fails blocks its service"]),
-        *(f"{name} is stopped, and so not used for fencing" for name in (test.stopped if test else ())),
+        *([] if fences else ["fencing is disabled, so a failed stop would block its service"]),
+        *(f"fencing device {name} is stopped and will not be used" for name in (test.stopped if test else ())),
     ]
     distinct = tuple(dict.fromkeys(objections))
     return Readiness(loss, services, distinct, tuple(assured), tuple(remarks), unverified, tuple(present.replicas))
@@ -146,11 +155,11 @@ def _foretold(document: Document, present: Forecaster, evidence: Evidence, mark:
 
 def _of_cluster(state: ClusterState) -> Iterator[str]:
     if not state.dc or not state.quorate or not state.config_writes:
-        yield "there is no DC with quorum, which could take the drill back"
+        yield "there is no DC with quorum that could roll the drill back"
     elif DRILLS not in state.all_know:
-        yield "not all members are of a version that can take a drill back as DC: update them first"
+        yield "some members run a version that cannot roll back a drill. Upgrade them first"
     elif not state.idle:
-        yield advise("Wait until it is idle", "crm cluster wait_for_startup").after("the cluster is at work")
+        yield advise("Wait until it is idle", "crm cluster wait_for_startup").after("the cluster is busy")
 
 
 def _of_node(cluster: Cluster, node: Node, *, is_heeded: bool) -> Iterator[str]:
@@ -158,9 +167,9 @@ def _of_node(cluster: Cluster, node: Node, *, is_heeded: bool) -> Iterator[str]:
         yield f"{node.name} is in {'standby' if node.standby else 'maintenance'}"
     elif not is_heeded:
         remedy = advise("Delete the attribute", "crm_standby", "-D", "-l", "reboot", "-N", node.name)
-        yield remedy.after("a standby would not count, because a transient attribute overrides it")
+        yield remedy.after("standby would have no effect, because a transient attribute overrides it")
     elif alone := [each.base_id for each in _primitives(cluster) if node in each.found.running_on and not each.managed]:
-        yield f"{some(alone)} on {node.name} is not managed, and would be started nowhere else"
+        yield f"{some(alone)} on {node.name} is unmanaged and would not fail over"
 
 
 def _is_missing(node: Node) -> bool:
@@ -178,18 +187,18 @@ def _describe(replicas: Iterable[Replica], problem: str, *states: Sync) -> Itera
 def _of_fencing(document: Document, test: FencingTest | None, mark: DrillMark) -> Iterator[str]:
     if not cluster_options(document).stonith_enabled:
         if mark.kind == "reset":
-            yield advice.SET_UP_FENCING.after("fencing is off")
+            yield advice.SET_UP_FENCING.after("fencing is disabled")
         return
     fencing = devices_of(document, concurrent=True, watchdog_ms=cluster_options(document).watchdog_timeout_ms)
     nodes = fenceable_nodes(document)
     unreached = unreached_nodes(fencing, list(voters(document)), nodes)
-    yield from (advice.add_device(name).after(f"nothing can fence {name}") for name in unreached)
+    yield from (advice.add_device(name).after(f"no device can fence {name}") for name in unreached)
     # A node without a device may rely on its watchdog.
     failing = (name for name in (test.out_of_reach if test else ()) if devices_for(fencing, name))
-    yield from (advice.REPAIR_DEVICE.after(f"nothing can fence {name}") for name in failing)
+    yield from (advice.REPAIR_DEVICE.after(f"no device can fence {name}") for name in failing)
     if test is not None:
         yield from test.bad_answers
-        yield from (f"{member} asked no device: {why}" for member, why in test.unasked.items())
+        yield from (f"{member} could not test the fencing devices: {why}" for member, why in test.unasked.items())
 
 
 def _primitives(cluster: Cluster) -> Iterator[Resource]:

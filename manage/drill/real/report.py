@@ -22,9 +22,9 @@ from manage.history.incidents import story
 from pengine.causes.occurrence import Code
 
 Verdict = Literal["passed", "passed, but not as foretold", "failed"]
-_DEEDS = {"move": "is put in standby", "stop": "has its cluster software stopped", "reset": "is reset"}
+_DEEDS = {"move": "will be put in standby", "stop": "will have its cluster software stopped", "reset": "will be reset"}
 _NAMED_MAX = 10
-_NONE = "none noticed"
+_NONE = "none detected"
 
 
 class Plan(Struct, frozen=True):
@@ -180,26 +180,28 @@ def _is_unplanned_outage(row: ServiceRow) -> bool:
 
 def _deviation(row: ServiceRow) -> str:
     if _is_unplanned_outage(row):
-        return f"{row.service} was interrupted, which was not foretold"
+        return f"{row.service} was interrupted unexpectedly"
     if not row.without or row.foretold is None:
         return ""
     if set(row.foretold) != set(row.without) or row.foretold_hosts != row.hosts:
         actual, foretold = places(row.without, row.hosts), places(row.foretold, row.foretold_hosts)
-        return f"{row.service} came up on {some(actual)}, not on {some(foretold)}"
+        return f"{row.service} started on {some(actual)} instead of {some(foretold)}"
     return ""
 
 
 def announcement(plan: Plan) -> Iterator[str]:
     """Yield the description of the drill that is shown before the user confirms it."""
     mark, fates = plan.mark, plan.readiness.loss.fates
-    yield f"{mark.node} {_DEEDS[mark.kind]}; " + ("this is foretold:" if fates else "no service is to be interrupted.")
+    yield f"{mark.node} {_DEEDS[mark.kind]}; " + ("predicted result:" if fates else "no downtime is expected.")
     if fates:
         yield from _indented(columns([SERVICES_HEAD, *(service_cells(each, mark.began) for each in fates)]))
-    again = " Services that prefer it are interrupted once more." if fates else ""
+    again = " Services that prefer this node will be interrupted again when they fail back." if fates else ""
     yield f"Afterwards {plan.way_back.text}.{again}"
     asked = [f"{each.service or '--ask'}: {each.text}" for each in plan.questions.asked]
-    yield from _section("Asked as a client does:", asked)
-    yield from _section("Not asked (--ask SERVICE=COMMAND does it):", _unasked(plan.questions.unasked))
+    yield from _section("Client checks:", asked)
+    yield from _section(
+        "Services without a client check (add one with --ask SERVICE=COMMAND):", _unasked(plan.questions.unasked)
+    )
 
 
 def lines(told: Report) -> Iterator[str]:
@@ -209,19 +211,22 @@ def lines(told: Report) -> Iterator[str]:
     if told.unverified:
         yield "  The drill was forced without evidence that the replicas were in sync. Check the data."
     if not told.is_undone:
-        yield "  it is not undone yet: the DC does that as soon as it can"
+        yield "  The drill has not been rolled back yet. The DC will roll it back as soon as possible."
     yield ""
-    yield f"Cluster  {told.cluster or 'without a name'}, in state {told.state}; {told.version}"
+    yield f"Cluster  {told.cluster or '(unnamed)'}, CIB version {told.state}; {told.version}"
     yield f"By       {told.user} on {told.origin}"
     yield f"From     {_time(told.began):%Y-%m-%d %H:%M:%S %z}"
     yield f"To       {_time(told.ended):%Y-%m-%d %H:%M:%S %z}"
     for title, content in (
-        ("Found before:", [*told.assured, *told.remarks]),
+        ("Preflight checks:", [*told.assured, *told.remarks]),
         ("Course:", _timeline(told.steps)),
         ("Services:", list(_services(told))),
-        (f"Clients, asking from {told.origin}:", _clients(told.clients)),
-        ("Not asked as a client does:", _unasked(told.unasked)),
-        ("Incidents:", ["they could not be read"] if told.incidents is None else _timeline(told.incident_steps)),
+        (f"Client checks from {told.origin}:", _clients(told.clients)),
+        ("Services without a client check:", _unasked(told.unasked)),
+        (
+            "Incidents:",
+            ["the incidents could not be read"] if told.incidents is None else _timeline(told.incident_steps),
+        ),
     ):
         yield from ("", *_section(title, content)) if content else ()
 
@@ -243,7 +248,7 @@ def _downtimes(told: Report, row: ServiceRow) -> list[str]:
     ):
         plausible = (each for each in measured if each.at_most_ms >= recorded.at_least_ms)
         longest = max(plausible, key=lambda each: each.at_most_ms, default=Away(0, 0))
-        figures.append(_away(longest) or ("not known" if told.incidents is None else _away(recorded)))
+        figures.append(_away(longest) or ("unknown" if told.incidents is None else _away(recorded)))
     return figures
 
 
@@ -254,9 +259,9 @@ def _services(told: Report) -> Iterator[str]:
         (
             each.service,
             some(each.before),
-            "goes on" if each.foretold is None else some(places(each.foretold, each.foretold_hosts)),
+            "unaffected" if each.foretold is None else some(places(each.foretold, each.foretold_hosts)),
             "" if each.foretold is None else f"about {in_words(round(each.foretold_away_ms / 1000, 1))}",
-            "not reached" if each.without is None else some(places(each.without, each.hosts)) or "NOWHERE",
+            "not tested" if each.without is None else some(places(each.without, each.hosts)) or "NOWHERE",
             out,
             some(each.at_end) or "NOWHERE",
             back,
@@ -266,7 +271,7 @@ def _services(told: Report) -> Iterator[str]:
     ]
     yield from columns([head, *rows]) if rows else ()
     if others := [each.service for each in told.services if not _is_touched(each)]:
-        yield f"went on where they were: {some(others, _NAMED_MAX)}"
+        yield f"unaffected: {some(others, _NAMED_MAX)}"
 
 
 def _is_touched(row: ServiceRow) -> bool:
@@ -279,7 +284,7 @@ def _clients(rows: Sequence[ClientRow]) -> list[str]:
         (one.service, str(one.times), *(_away(each) or _NONE for each in (one.away, one.away_on_return)), one.asked)
         for one in rows
     ]
-    return columns([("service", "times", "no answer for", "on the way back", "asked"), *cells]) if cells else []
+    return columns([("service", "times", "failover downtime", "failback downtime", "asked"), *cells]) if cells else []
 
 
 def _unasked(unasked: dict[str, str]) -> list[str]:
