@@ -10,8 +10,8 @@ from manage.ground.durations import in_words
 from manage.replication.replicas import Sync
 from manage.status.finding import WELL
 
-HEAD = ("loss of", "is", "then", "downtime", "last start there", "replica", "device")
-SERVICES_HEAD = ("service", "now", "then", "downtime", "last start there", "replica")
+HEAD = ("loss of", "level", "outcome", "downtime", "last start there", "replica", "device")
+SERVICES_HEAD = ("service", "now", "after", "downtime", "last start there", "replica")
 CERTAIN = "'outcome' is computed by the scheduler; the columns after it are based on past observations"
 
 
@@ -116,7 +116,7 @@ def _below(loss: Loss) -> Iterator[str]:
 
 def _away(fates: Sequence[Fate]) -> str:
     if not fates or any(not each.after for each in fates):
-        return "ever" if fates else ""
+        return "indefinite" if fates else ""
     return f"about {in_words(round(max(each.away_ms for each in fates) / 1000, 1))}"
 
 

@@ -219,7 +219,7 @@ def lines(told: Report) -> Iterator[str]:
     yield f"To       {_time(told.ended):%Y-%m-%d %H:%M:%S %z}"
     for title, content in (
         ("Preflight checks:", [*told.assured, *told.remarks]),
-        ("Course:", _timeline(told.steps)),
+        ("Timeline:", _timeline(told.steps)),
         ("Services:", list(_services(told))),
         (f"Client checks from {told.origin}:", _clients(told.clients)),
         ("Services without a client check:", _unasked(told.unasked)),
@@ -253,7 +253,7 @@ def _downtimes(told: Report, row: ServiceRow) -> list[str]:
 
 
 def _services(told: Report) -> Iterator[str]:
-    head = ("service", "before", "foretold", "away", f"without {told.node}", "away", "at the end", "away")
+    head = ("service", "before", "predicted", "downtime", f"without {told.node}", "downtime", "at the end", "downtime")
     touched = [each for each in told.services if _is_touched(each)]
     rows = [
         (
@@ -284,7 +284,9 @@ def _clients(rows: Sequence[ClientRow]) -> list[str]:
         (one.service, str(one.times), *(_away(each) or _NONE for each in (one.away, one.away_on_return)), one.asked)
         for one in rows
     ]
-    return columns([("service", "times", "failover downtime", "failback downtime", "asked"), *cells]) if cells else []
+    return (
+        columns([("service", "attempts", "failover downtime", "failback downtime", "check"), *cells]) if cells else []
+    )
 
 
 def _unasked(unasked: dict[str, str]) -> list[str]:
