@@ -10,8 +10,8 @@ from manage.ground.durations import in_words
 from manage.replication.replicas import Sync
 from manage.status.finding import WELL
 
-HEAD = ("loss of", "level", "outcome", "downtime", "last start there", "replica", "device")
-SERVICES_HEAD = ("service", "now", "after", "downtime", "last start there", "replica")
+HEAD = ("loss of", "level", "outcome", "downtime", "started there", "replica", "device")
+SERVICES_HEAD = ("service", "now", "after", "downtime", "started there", "replica")
 CERTAIN = "'outcome' is computed by the scheduler; the columns after it are based on past observations"
 
 
@@ -26,7 +26,7 @@ def alarming_columns(loss: Loss) -> list[str]:
     """Return the headings of the cells that deserve emphasis."""
     arrivals = [each for fate in loss.fates for each in fate.arrivals]
     alarms = {
-        "last start there": any(not each.last_at for each in arrivals),
+        "started there": any(not each.last_at for each in arrivals),
         "replica": any(not each.is_in_step for each in arrivals),
         "device": loss.device in ("failed", "none"),
     }

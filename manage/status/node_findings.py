@@ -18,7 +18,7 @@ END_MAINTENANCE = advise("When the work is finished, end maintenance mode", "crm
 SHOW_MEMBERSHIP = advise("Check which nodes and links are up", "heartbeat status")
 SET_UP_FENCING = advise("Configure a fencing device", "crm cluster fence-setup")
 _PACEMAKER_REASONS = {
-    "peer is no longer part of the cluster": "it stopped sending heartbeats (power loss, a crash, or failure of all its links)",
+    "peer is no longer part of the cluster": "it stopped sending heartbeats (power loss, crash or network failure)",
     "peer process is no longer available": "its controller exited and did not restart in time",
 }
 """Explanations of the fencing reasons that the scheduler words exactly as Pacemaker does."""
