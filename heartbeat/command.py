@@ -548,11 +548,11 @@ def render_status(status: Status) -> list[str]:
     """Return the lines that `heartbeat status` prints."""
     lines = [f"heartbeat is {status.state} on {status.node} (pid {status.pid}, generation {status.generation})"]
     if status.view is None:
-        lines.append("membership: none; this node is not currently a cluster member")
+        lines.append("view: none; this node is not currently a cluster member")
     else:
         # Mark the DC, as `crm cluster status` does. The view's coordinator is irrelevant to users.
         names = [name + (" (coordinator)" if name == status.dc else "") for name in status.view.names]
-        lines.append(f"membership {status.view.number}: {', '.join(names)}")
+        lines.append(f"view {status.view.number}: {', '.join(names)}")
         lines.append(f"quorum: {_describe_quorum(status.quorum)}")
     for link in status.links:
         lines += [_describe_link(link), *_describe_narrow(link)]
@@ -564,7 +564,7 @@ def render_status(status: Status) -> list[str]:
 def _describe_link(link: LinkStatus) -> str:
     if link.name.startswith("ping "):
         return f"{link.name}: {'answers' if link.peers_heard else 'no answer'}"
-    return f"link {link.name}: receiving from {', '.join(link.peers_heard) or 'no peers'}"
+    return f"link {link.name}: hears {', '.join(link.peers_heard) or 'nobody'}"
 
 
 def _describe_narrow(link: LinkStatus) -> list[str]:
