@@ -23,7 +23,7 @@ from heartbeat.network.links import LinkError, check_links, planned
 from ipc.blocking import BlockingConnection, DaemonUnreachable
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
-from ipc.problems import Problem, has_errors, render
+from ipc.problems import Problem, Severity, has_errors, render
 
 APART_S_MAX = 300.0
 """The timeout of the checker subprocess. It is generous so that high load does not prevent a node from starting."""
@@ -42,6 +42,7 @@ class CheckedFiles:
     lines: tuple[str, ...]
     named: ForImport = NOTHING_NAMED
     """The nodes and fence devices listed in ha.cf, available even if the file has errors."""
+    severities: tuple[Severity, ...] = ()
 
 
 def check_files(
@@ -76,15 +77,16 @@ def check_files(
             problems.append(Problem("warning", path, result.lines[name], f"{name}: {why}; using {logs[name]}"))
         problems += _check_secrets(result.config, path)
     lines = tuple(render(problem) for problem in problems)
+    severities = tuple(problem.severity for problem in problems)
     if result.config is None or has_errors(problems):
-        return CheckedFiles(None, None, lines, result.named)
+        return CheckedFiles(None, None, lines, result.named, severities)
     config = replace(
         result.config,
         links=tuple(link for link in result.config.links if link in possible),
         logfile=logs.get("logfile", result.config.logfile),
         debugfile=logs.get("debugfile", result.config.debugfile),
     )
-    return CheckedFiles(config, keys.keys, lines, result.named)
+    return CheckedFiles(config, keys.keys, lines, result.named, severities)
 
 
 def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[Problem]:

@@ -7,6 +7,8 @@ from typing import Literal
 
 import msgspec
 
+from ipc.problems import Severity
+
 
 class AddNode(msgspec.Struct, frozen=True, tag=True):
     """A node may come. `addresses` are pairs of a device and the node's address there, for links to single peers.
@@ -297,6 +299,8 @@ class FilesTaken(msgspec.Struct, frozen=True, tag=True):
     """On a trial: the keys that the node uses now. `keys` are those in its file."""
     restart_risks: tuple[str, ...] = ()
     """On a trial: why a restart with these files would cost the node its links or its fencing."""
+    severities: tuple[Severity, ...] = ()
+    """The severity of each line in `problems`. Empty from an older version, or if no file check produced the lines."""
 
     @property
     def running_keys(self) -> Keys | None:

@@ -93,7 +93,7 @@ def read_again(
         return FilesTaken(take.number, ok=False, problems=(f"{error.filename}: cannot be read: {error.strerror}",))
     checked = check_files(running.directories, running.node, changed, running.only_ipv4)
     if checked.config is None or checked.keys is None:
-        return FilesTaken(take.number, ok=False, problems=checked.lines)
+        return FilesTaken(take.number, ok=False, problems=checked.lines, severities=checked.severities)
     if checked.config.engine != running.config.engine:
         text = f"engine {checked.config.engine}: this node runs on {running.config.engine} until it is stopped"
         return FilesTaken(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {text}",))
@@ -122,7 +122,16 @@ def _answer(
     compared = compare_config(running.config, config, times=isinstance(take.change, SetTimes))
     changes = (*compared.changes, *compare_keys(running.keys, keys))
     settings = settings_of(running.config, config) if take.trial else ()
-    return FilesTaken(take.number, True, changes, compared.later, checked.lines, lock.show(keys), settings=settings)
+    return FilesTaken(
+        take.number,
+        True,
+        changes,
+        compared.later,
+        checked.lines,
+        lock.show(keys),
+        settings=settings,
+        severities=checked.severities,
+    )
 
 
 def _restart_risks(running: FilesInForce, file: HaConfig) -> Iterator[str]:
