@@ -1,11 +1,14 @@
-"""What the shell of a node's messaging layer tells `heartbeat.node.HeartbeatNode`, and what it is asked to do.
+"""The events and effects of `heartbeat.node.HeartbeatNode`.
 
-The shell (the daemon, or the simulator) performs effects in the order of the list. It gives `Booted` first, and
-`Paused` before anything else that is queued when it finds that it did not run for longer than deadtime. In each turn
-it gives the datagrams that have come before the timers that are due: after a short stall the peers' heartbeats wait in
-the socket, and a detector that fires before they are read would call living nodes dead.
+The I/O shell (the daemon or the simulator) must follow these rules:
 
-What is about the node's other processes is in `supervision.events`, what the session core knows in `session.messages`.
+- Perform effects in list order.
+- Deliver `Booted` first.
+- After a long pause, deliver `Paused` before any queued event.
+- Deliver received datagrams before due timers. After a short stall the peers' heartbeats are waiting in the socket, and
+  the failure detector would otherwise declare live nodes lost.
+
+`supervision.events` and `session.messages` define the events for child processes and message streams.
 """
 
 import msgspec
@@ -49,86 +52,90 @@ from ipc.units import Milliseconds
 
 
 class DurableState(msgspec.Struct, frozen=True):
-    """What must survive a power cut. It is written as a whole; later states replace earlier ones.
+    """The state that must survive a power failure. Each write replaces it completely.
 
-    Where there is no file yet, the shell begins with the wall clock's seconds as `generation`: a node that was
-    installed anew would otherwise be taken for an old life of itself by peers that knew it.
+    Without a state file, `generation` starts at the Unix time. Otherwise peers would mistake a reinstalled node for one
+    of its old incarnations.
     """
 
     generation: int = 0
     """The newest generation that this node may have used."""
     voted: int = 0
-    """No view number up to this one may be voted for in a later life."""
+    """The highest view number reserved so far. A later incarnation may vote only for higher numbers."""
     nodes: tuple[str, ...] = ()
-    """The nodes with a vote, as committed last; empty: never told, so the node lines of ha.cf count."""
+    """The last committed list of voters. If it is empty, the nodes in ha.cf are used."""
     contested: bool = False
-    """This one of two nodes went on alone, and the other one was not known to be off yet: who finds this when it starts
-    has probably been reset by the other."""
+    """Whether this node of a two-node cluster continued alone without confirmation that its peer was down.
+
+    A node that finds this set at startup was probably fenced by the peer.
+    """
 
 
 # events: the shell -> the node
 
 
 class Booted(msgspec.Struct, frozen=True, tag=True):
-    """The first event: begin a new life."""
+    """The daemon has started. This is always the first event, and begins a new incarnation."""
 
     predecessor_alive: bool = False
-    """An executor of an earlier heartbeat still stops what it ran here, and somebody tells the others so in that
-    life's name. The new one is not heard of before lrmd is started, for which the shell waits until both are gone."""
+    """Whether a crashed daemon's executor or crash announcer is still running.
+
+    The new incarnation sends nothing until lrmd has started, which the I/O shell delays until both have exited.
+    """
     watchdog_ms: int = 0
-    """A watchdog is armed that resets this machine, for certain, when it was not fed for so long; 0: none is."""
+    """The timeout of an armed watchdog that is certain to reset the machine, or 0."""
 
 
 class DatagramReceived(msgspec.Struct, frozen=True, tag=True):
-    """A datagram that was authenticated as the sender's came on this link (duplicates on several links are fine)."""
+    """An authenticated datagram arrived on a link. Duplicates from other links are harmless."""
 
     packet: Packet
     link: str
 
 
 class Persisted(msgspec.Struct, frozen=True, tag=True):
-    """The state of the Persist effect with this token is on disk, file and directory fsynced."""
+    """The state in the `Persist` effect with this token has been written and fsynced."""
 
     token: int
 
 
 class PersistFailed(msgspec.Struct, frozen=True, tag=True):
-    """The state could not be written: the node can't keep its promises and stops."""
+    """The state file could not be written. The node can no longer vote safely and must stop."""
 
     token: int
     reason: str
 
 
 class Reconfigured(msgspec.Struct, frozen=True, tag=True):
-    """ha.cf names these nodes now."""
+    """ha.cf was reloaded, possibly with different nodes, ping addresses or timeouts."""
 
     nodes: tuple[str, ...]
     pings: bool | None = None
-    """Whether there are addresses of `ping` that could tell something; None: the same as before."""
+    """Whether any usable ping address is configured, or None if this is unchanged."""
     timing: Timing | None = None
-    """None: the same as before. Never with a watchdog, an arbiter or `ping`, whose promises rest on the times."""
+    """The new timeouts, or None if unchanged. They never change with a watchdog, arbiter or ping address configured."""
 
 
 class Paused(msgspec.Struct, frozen=True, tag=True):
-    """The shell did not run for this long, which is more than deadtime."""
+    """The process was paused for so long that the peers may have declared this node lost."""
 
     duration_ms: Milliseconds
 
 
 class ControllerSaid(msgspec.Struct, frozen=True, tag=True):
-    """A message of crmd, after its Attach."""
+    """The attached controller sent a message."""
 
     message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset
 
 
 class ArbiterSaid(msgspec.Struct, frozen=True, tag=True):
-    """An authenticated answer of the arbiter."""
+    """An authenticated reply arrived from the arbiter."""
 
     answer: ArbiterAnswer
 
 
 class AddressAnswered(msgspec.Struct, frozen=True, tag=True):
-    """An address of ha.cf's `ping` lines, which is neither this node's nor a peer's, answered."""
+    """A ping address that does not belong to a cluster node replied."""
 
     asked_at: Milliseconds
 
@@ -151,7 +158,7 @@ LayerEvent = (
     | PeerLinkDown
     | SegmentReceived
 )
-"""What either engine is told."""
+"""The events common to both cluster stacks."""
 
 Event = LayerEvent | ArbiterSaid | AddressAnswered | DatagramReceived | Reconfigured
 
@@ -160,35 +167,35 @@ Event = LayerEvent | ArbiterSaid | AddressAnswered | DatagramReceived | Reconfig
 
 
 class SendDatagram(msgspec.Struct, frozen=True, tag=True):
-    """Send on all links to these nodes; empty: to all that can be reached."""
+    """Send a packet on all links to the nodes in `to`, or to all nodes if `to` is empty."""
 
     to: tuple[str, ...]
     packet: Packet
 
 
 class Persist(msgspec.Struct, frozen=True, tag=True):
-    """Write and fsync (not in the thread that sends heartbeats), in the order asked, then give Persisted(token)."""
+    """Write and fsync the state, then deliver `Persisted`. Writes must keep their order and not delay heartbeats."""
 
     token: int
     state: DurableState
 
 
 class AskArbiter(msgspec.Struct, frozen=True, tag=True):
-    """Send this to the arbiter."""
+    """Send a request to the arbiter."""
 
     question: Ask
 
 
 class RebootNode(msgspec.Struct, frozen=True, tag=True):
-    """Reboot at once, without syncing or asking anybody."""
+    """Reboot the machine immediately, without syncing disks."""
 
     reason: str
 
 
 class PromiseReset(msgspec.Struct, frozen=True, tag=True):
-    """From now on (not) the others count on this machine's reset; whatever comes of this process, it must happen.
+    """Record whether the peers rely on this node's watchdog reset.
 
-    It is written down before anything that follows: a later process must not feed the watchdog for this one.
+    The record must be written before any later effect, so that a restarted daemon does not feed the watchdog.
     """
 
     given: bool
@@ -209,6 +216,6 @@ LayerEffect = (
     | RebootNode
     | Note
 )
-"""What either engine asks for."""
+"""The effects common to both cluster stacks."""
 
 Effect = LayerEffect | SendDatagram | AskArbiter

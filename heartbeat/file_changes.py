@@ -1,6 +1,6 @@
-"""Changes of what the messaging layer is configured with, as values: nodes, their addresses, keys and times.
+"""Messages that change a node's configured peers, addresses, keys and timeouts, and that report its state.
 
-They say nothing of how the files look, and a key travels in them locked (`heartbeat.crypto.key_box`).
+They are independent of the file syntax. New keys are encrypted for each recipient (`heartbeat.crypto.key_box`).
 """
 
 from typing import Literal
@@ -11,9 +11,9 @@ from ipc.problems import Severity
 
 
 class AddNode(msgspec.Struct, frozen=True, tag=True):
-    """A node may come. `addresses` are pairs of a device and the node's address there, for links to single peers.
+    """Add a node to ha.cf. `addresses` holds its (device, address) pair for each unicast link.
 
-    A machine that has another name for the device finds it by the addresses that it knows there.
+    A machine that uses a different interface name finds the interface by the addresses of its existing peers.
     """
 
     node: str
@@ -21,105 +21,105 @@ class AddNode(msgspec.Struct, frozen=True, tag=True):
 
 
 class RemoveNode(msgspec.Struct, frozen=True, tag=True):
-    """A node does not come any more."""
+    """Remove a node from ha.cf."""
 
     node: str
     ends: bool = False
-    """The node itself, which still runs, stops for good."""
+    """Whether the removed node is still running and must stop permanently."""
     addresses: tuple[str, ...] = ()
-    """Known to be its own, besides those where it was heard: links to single peers do not go there any more."""
+    """Addresses to remove from the unicast links, in addition to those from which the node's packets arrived."""
 
 
 class MoveAddress(msgspec.Struct, frozen=True, tag=True):
-    """A node has another address than before on one of the links to single peers."""
+    """Change a node's address on a unicast link."""
 
     old: str
     new: str
 
 
 class KeyBox(msgspec.Struct, frozen=True):
-    """A key for one node, which nobody else can read."""
+    """A new cluster key, encrypted so that only `node` can read it."""
 
     node: str
     content: bytes
 
 
 class AddKey(msgspec.Struct, frozen=True, tag=True):
-    """Open what is sealed with this key, too; a key of aes256-gcm."""
+    """Add an aes256-gcm key to authkeys, so that the node accepts messages that use it."""
 
     number: int
     boxes: tuple[KeyBox, ...]
 
 
 class SealWith(msgspec.Struct, frozen=True, tag=True):
-    """Seal with this key from now on."""
+    """Use this key for outgoing messages from now on."""
 
     number: int
 
 
 class DropKeys(msgspec.Struct, frozen=True, tag=True):
-    """Forget all keys but this one, with which everybody seals."""
+    """Remove all keys except `but`, which must be the active key on all nodes."""
 
     but: int
 
 
 class SetTimes(msgspec.Struct, frozen=True, tag=True):
-    """Go on with these at once. Only for members that tell `NodeNow.times`."""
+    """Apply a new keepalive and deadtime immediately. Send this only to members that report `NodeNow.times`."""
 
     keepalive_ms: int
     deadtime_ms: int
 
 
 class MeasureTimes(msgspec.Struct, frozen=True, tag=True):
-    """Keep the longest pause and round trip of each day, or forget them. Only for members that tell `NodeNow.times`."""
+    """Enable or disable timing measurements. Send this only to members that report `NodeNow.times`."""
 
     on: bool
 
 
 class PutRingFiles(msgspec.Struct, frozen=True, tag=True):
-    """Replace corosync.conf, which is the same on all nodes. Only where Corosync is the engine; it is not told yet.
+    """Replace corosync.conf without reloading Corosync.
 
-    There this does what AddNode, RemoveNode, MoveAddress and SetTimes do to ha.cf.
+    On Corosync, this takes the place of AddNode, RemoveNode, MoveAddress and SetTimes.
     """
 
     conf: bytes
     replaces: bytes
-    """The mark of the file of which it was made: a node with another one refuses."""
+    """The digest of the file on which the change is based. A node with a different file rejects the change."""
     boxes: tuple[KeyBox, ...] = ()
     """A new key for Corosync."""
     leaving: int = 0
-    """The id of a node that it no longer lists: Corosync is told once that one is out of the ring."""
+    """The ID of a node that the change removes. Corosync is reloaded once that node has left the ring."""
 
 
 FileChange = AddNode | RemoveNode | MoveAddress | AddKey | SealWith | DropKeys | SetTimes | MeasureTimes | PutRingFiles
 
 
 class MeasuredDay(msgspec.Struct):
-    """The worst that one node has met."""
+    """The longest pause and round-trip time that a node measured on one day."""
 
     day: int
-    """Since the epoch, by UTC."""
+    """The number of days since the Unix epoch, in UTC."""
     measured_ms: int = 0
     pause_ms: int = 0
-    """The longest time in which its messaging layer may not have run."""
+    """The upper bound of the heartbeat daemon's longest pause."""
     pause_at: int = 0
-    """In seconds since the epoch."""
+    """The Unix time of the longest pause."""
     round_trip_us: int = 0
     peer: str = ""
-    """To whom that was."""
+    """The peer with the longest round-trip time."""
 
 
 class TimesNow(msgspec.Struct, frozen=True):
-    """The times that a node works with, and what it has measured."""
+    """A node's active timeouts and its timing measurements."""
 
     keepalive_ms: int
     deadtime_ms: int
     days: tuple[MeasuredDay, ...] | None
-    """Oldest first; None: it does not measure."""
+    """The daily measurements, oldest first, or None if measurement is disabled."""
 
 
 class KeyShown(msgspec.Struct, frozen=True):
-    """A key without its secret; two with one mark are the same."""
+    """The public description of a key. `mark` is a fingerprint of its secret."""
 
     number: int
     method: str
@@ -127,74 +127,74 @@ class KeyShown(msgspec.Struct, frozen=True):
 
 
 class Keys(msgspec.Struct, frozen=True):
-    """The keys that a node has."""
+    """The fingerprints of a node's keys, and the number of its active key."""
 
     sealing: int
     keys: tuple[KeyShown, ...]
     lock: bytes
-    """With this a key can be locked so that this node alone opens it."""
+    """The public key with which a new cluster key is encrypted for this node."""
 
 
 class NarrowPath(msgspec.Struct, frozen=True, array_like=True):
-    """The way to or from a peer, on which large packets are lost. Sizes are with all headers, as an MTU is."""
+    """An MTU black hole: a path to or from a peer that drops large packets. Sizes include all headers."""
 
     peer: str
     lost: int
     passes: int
-    """The largest that was tried and got through."""
+    """The size of the largest probe that arrived."""
 
 
 class LinkNow(msgspec.Struct, frozen=True):
-    """A link at this moment."""
+    """A snapshot of one link's state."""
 
     name: str
     address: str
-    """This node's."""
+    """The local address on the link."""
     heard: tuple[str, ...]
-    """Who was heard there within deadtime."""
+    """The peers from which a packet arrived on the link within deadtime."""
     connected: tuple[str, ...]
-    """With whom a stream runs beside it."""
+    """The peers that have a TCP stream on the link."""
     named: tuple[str, ...] = ()
-    """The others' addresses that ha.cf has for it; none where a link reaches all at once."""
+    """The peer addresses in ha.cf. Empty for multicast and broadcast links."""
     narrow: tuple[NarrowPath, ...] = ()
 
 
 class RefusedSender(msgspec.Struct, frozen=True):
-    """A sender of packets that are not accepted: a node with another key, or none of this cluster."""
+    """A sender whose packets are rejected, such as a node with a different key or from another cluster."""
 
     address: str
     reason: str
 
 
 class Death(msgspec.Struct, frozen=True):
-    """The last time that a daemon ended although nobody wanted it to; another one was started."""
+    """The last unexpected exit of a daemon, which was then restarted."""
 
     process: str
     how: str
     at: int
-    """In seconds since the epoch."""
+    """The Unix time of the exit."""
 
 
 DeviceState = Literal["", "stopped", "withholds", "votes"]
-"""Of a quorum device: there is none; its daemon does not run on the node; it gives this node no vote; it does."""
+"""The state of the quorum device: not configured, daemon not running, not voting for this node, or voting for it."""
 
 
 class RingNow(msgspec.Struct, frozen=True):
-    """What a node's Corosync goes by, and its files."""
+    """A snapshot of a node's running Corosync and its configuration files."""
 
     trouble: str = ""
-    """Why not all of this is known."""
+    """A problem with the configuration, or the reason why the snapshot is incomplete."""
     conf: bytes = b""
-    """The same for files that say the same."""
+    """A digest of corosync.conf that ignores comments and layout."""
     key: bytes = b""
-    """The same for the same key."""
+    """A fingerprint of Corosync's key."""
     not_in_force: tuple[str, ...] = ()
-    """The paths that the file has otherwise."""
+    """The settings whose value in the file differs from the active value."""
     ring: tuple[str, ...] = ()
-    """Where Corosync runs, with Pacekeeper or without."""
+    """The nodes in the Corosync ring, whether or not they run Pacekeeper."""
     is_encrypted: bool = True
     token_ms: int = 0
-    """With what is added for each node beyond two."""
+    """The effective token timeout, including the increment for each node beyond two."""
     consensus_ms: int = 0
     votes: int = 0
     needed: int = 0
@@ -207,9 +207,9 @@ class WatchdogNow(msgspec.Struct, frozen=True):
     """The state of a node's watchdog, for health checks and for commands that change timeouts."""
 
     timeout_ms: int
-    """0 if no watchdog is armed that is certain to reset the node."""
+    """The watchdog timeout, or 0 if no armed watchdog is certain to reset the node."""
     needed_ms: int
-    """The shortest timeout with which the node can promise its reset."""
+    """The shortest timeout that allows watchdog fencing of this node."""
     longest_ms: int
     """The longest timeout that the node can switch to now. 0 if no limit is known."""
     is_wanted: bool
@@ -221,34 +221,34 @@ class Stall(msgspec.Struct, frozen=True):
     """A period of more than half the deadtime in which a node's messaging layer did not run."""
 
     at: int
-    """When it ended, in seconds since the epoch."""
+    """The Unix time at which the stall ended."""
     duration_ms: int
 
 
 class NodeNow(msgspec.Struct, frozen=True):
-    """What the nodes have to have in common, and how they see each other."""
+    """A snapshot of a node's version, clock, links and daemons, which the health check compares across nodes."""
 
     version: str
     clock_ms: int
-    """Since the epoch."""
+    """The node's wall clock, in milliseconds since the Unix epoch."""
     nodes: tuple[str, ...]
-    """Those of ha.cf."""
+    """The nodes listed in ha.cf."""
     links: tuple[LinkNow, ...]
-    """Those of IPv4: earlier versions can't read other addresses."""
+    """The IPv4 links. IPv6 links have their own field because earlier versions cannot parse their addresses."""
     disk: str = ""
-    """Why nothing can be kept where the node has its state; empty: it can."""
+    """The reason why the state directory cannot store more data, or an empty string."""
     refused: tuple[RefusedSender, ...] = ()
-    """Just now."""
+    """The senders whose packets were recently rejected."""
     deaths: tuple[Death, ...] = ()
-    """Of its daemons, since heartbeat was started."""
+    """The last crash of each child daemon since heartbeat started."""
     ipv6_links: tuple[LinkNow, ...] | None = None
-    """None: its version knows only IPv4, or that of a node which passed this on."""
+    """The IPv6 links, or None if the node or a relaying node runs a version without IPv6 support."""
     times: TimesNow | None = None
-    """None: its version can neither measure nor change them, or that of a node which passed this on."""
+    """The timeouts and measurements, or None if the node or a relaying node runs an older version."""
     ring: RingNow | None = None
-    """None: Corosync is not its engine."""
+    """The state of Corosync, or None if the node does not use it."""
     watchdog: WatchdogNow | None = None
-    """None: the node, or a node that relayed this, runs an older version."""
+    """The watchdog state, or None if the node or a relaying node runs an older version."""
     stalls: tuple[Stall, ...] = ()
     """The stalls since heartbeat started that no later one has exceeded, the longest first."""
     lost_after_ms: int = 0
@@ -256,12 +256,12 @@ class NodeNow(msgspec.Struct, frozen=True):
 
     @property
     def all_links(self) -> tuple[LinkNow, ...]:
-        """Of both families."""
+        """The IPv4 and IPv6 links."""
         return (*self.links, *(self.ipv6_links or ()))
 
 
 class Setting(msgspec.Struct, frozen=True):
-    """A directive of ha.cf that has to be alike on all nodes (`heartbeat.config.alike`), with this node's values."""
+    """The active value and the file value of an ha.cf directive that must be identical on all nodes."""
 
     name: str
     in_force: str
@@ -269,36 +269,36 @@ class Setting(msgspec.Struct, frozen=True):
 
 
 class TakeFiles(msgspec.Struct, frozen=True, tag=True):
-    """Make a change in this node's files, if one is given, and take them as they are then."""
+    """A request to reload ha.cf and authkeys, optionally after applying a change to them."""
 
     number: int = 0
     change: FileChange | None = None
     trial: bool = False
-    """Only say what would come of it."""
+    """Whether to report the result without changing anything."""
     force: bool = False
-    """Reload this node even if that costs membership or quorum."""
+    """Whether to reload even if that disconnects the node or loses quorum."""
 
 
 class FilesTaken(msgspec.Struct, frozen=True, tag=True):
-    """Answer to TakeFiles."""
+    """The result of a request to reload the configuration files."""
 
     number: int
     ok: bool
-    """False: the files have errors, or the change can't be made, and nothing is other than it was."""
+    """False if the files have errors or the change is impossible. Nothing was changed in that case."""
     changes: tuple[str, ...] = ()
-    """What is other than before."""
+    """The changes that the reload applies."""
     later: tuple[str, ...] = ()
-    """What of the files counts from the next start of the node."""
+    """The changes that require a restart. Each begins with `DIRECTIVE: `, which released versions parse."""
     problems: tuple[str, ...] = ()
     keys: Keys | None = None
     now: NodeNow | None = None
-    """Told on a trial."""
+    """A snapshot of the node, included only for a trial reload."""
     settings: tuple[Setting, ...] = ()
-    """Told on a trial, by versions that know of it."""
+    """The cluster-wide settings, included only for a trial reload. Older versions omit them."""
     keys_in_force: Keys | None = None
-    """On a trial: the keys that the node uses now. `keys` are those in its file."""
+    """For a trial reload, the keys that the node is using. `keys` describes those in its file."""
     restart_risks: tuple[str, ...] = ()
-    """On a trial: why a restart with these files would cost the node its links or its fencing."""
+    """For a trial reload, the reasons why a restart would disconnect the node or break its fencing."""
     severities: tuple[Severity, ...] = ()
     """The severity of each line in `problems`. Empty from an older version, or if no file check produced the lines."""
 

@@ -1,15 +1,18 @@
-"""The process that speaks when the messaging process of its node has died: `last_words.py SOCKET LOCK`.
+"""The crash announcer: a helper process that notifies the other nodes if the local heartbeat daemon dies.
 
-Without fencing the others would start at once what still runs here. This node's executor and controller are stopping
-it, but have no voice. So heartbeat keeps this small process beside it, which waits for the end of their connection. A
-goodbye on it ends this one silently. Without one it tells the others that the node is being emptied, again and again,
-until the executor has ended, and then whether anything is left.
+Without fencing, the other nodes would start resources that are still running here. The local executor is stopping them
+but cannot reach the peers. This process waits for its connection to the daemon to close. Unless it was dismissed first,
+it repeatedly announces that the node is draining until the executor exits, and then reports whether all resources
+stopped.
 
-If the executor has died too, this process starts another one to run the stops. If this process is killed as well,
-`heartbeat.daemon.after_exit` takes over from the saved plan.
+If the executor has died too, this process starts another one to run the stops. If this process is also killed,
+`heartbeat.daemon.after_exit` continues from the saved plan.
 
-No other heartbeat begins a life on this node, and no other executor is started, while this process holds its lock: so
-what it says is of the life that ended, and nobody's but this life's executor can hold the executor's.
+While this process holds its lock, a new daemon starts neither an incarnation nor an executor. The announcements and the
+executor's lock therefore always refer to the crashed incarnation.
+
+Usage: `last_words.py SOCKET_FD`. The file name must not change, because a running daemon of an earlier release starts
+it by path.
 """
 
 import contextlib
@@ -33,11 +36,11 @@ from ipc.note import Level, Note, render
 from ipc.output import follow_rotation
 
 Voice = Callable[[bytes], None]
-"""Says a word otherwise than on the plan's links."""
+"""A function that sends an announcement by another transport than the plan's links."""
 
 
 def main(arguments: list[str], voice: Voice | None = None) -> None:
-    """Wait for the end of the messaging process; then say what is to be said. The lock is held until this one ends."""
+    """Wait for the heartbeat daemon to exit, and send the crash announcements unless it exited cleanly."""
     follow_rotation()
     directories = NodeDirectories.from_environment()
 
@@ -71,7 +74,7 @@ def await_end(connection: socket.socket, on_plan: Callable[[LastWordsPlan], None
 
 
 class Speaker:
-    """Sends each word once, in order: a second time it would be taken for a replay."""
+    """Sends the prepared crash announcements in order. Each is sent once, because peers reject replays."""
 
     def __init__(self, plan: LastWordsPlan, directories: NodeDirectories, voice: Voice | None = None) -> None:
         self._voice = voice
@@ -82,7 +85,7 @@ class Speaker:
         if plan.priority is not None:
             become_realtime(plan.priority)
         for way in plan.ways:
-            with contextlib.suppress(OSError):  # a device that is gone; the others hear it on another link
+            with contextlib.suppress(OSError):  # the interface is gone; use the other links
                 targets = [socket_address(*target, way.device) for target in way.targets]
                 self._sockets.append((open_way(way), targets))
 
@@ -91,7 +94,7 @@ class Speaker:
         self._note("warning", "last_words.begin", "heartbeat died: the others are told that this node is being emptied")
         remains: Remains = "emptying"
         for number, pause_ms in enumerate(pauses_ms()):
-            if number < len(self._plan.emptying):  # there are no words if a peer would not understand them
+            if number < len(self._plan.emptying):  # the list is empty if a peer runs an older version
                 self._send(self._plan.emptying[number])
             remains = self._wait(pause_ms)
             if remains != "emptying":
@@ -107,7 +110,7 @@ class Speaker:
         return remains == "empty"
 
     def _wait(self, pause_ms: int) -> Remains:
-        """What is left, as soon as that is certain, at the latest after the pause."""
+        """Wait up to `pause_ms` for the resource stops to finish, and return their state."""
         until = boot_clock() + pause_ms
         while (remains := self._resources.poll()) == "emptying" and (left := until - boot_clock()) > 0:
             time.sleep(min(left, POLL_MS) / 1000)

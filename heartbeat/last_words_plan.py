@@ -1,7 +1,7 @@
-"""What a messaging process leaves for the time after its death: its last words, sealed, and the ways to send them.
+"""The signed crash announcements and their destinations, which the daemon prepares for the crash announcer.
 
-The process that will say them (`last_words`) so needs neither keys nor sequences: what is sealed in advance has
-sequences that the life itself never reaches, and can be said once.
+The announcer therefore needs no key. The datagrams use sequence numbers that the daemon never reaches, and each can be
+sent once.
 """
 
 from collections.abc import Iterator
@@ -10,26 +10,28 @@ import msgspec
 
 QUICK_MS = 50
 QUICK_WORDS = 20
-"""The first words follow each other closely: one of them must arrive before deadtime is over, whatever is lost."""
+"""The number of initial announcements sent in quick succession, so that one arrives within deadtime despite loss."""
 
 SLOW_MS = 1000
 EMPTYING_MS_MAX = 20 * 60_000
-"""For how long a node may say that it is being emptied: as long as one that leaves in good order may take."""
+"""How long a node may announce that it is draining. This equals the time limit for a clean leave."""
 
 HOLDS_MS = 3 * SLOW_MS + 500
-"""How long a word holds unless another one follows: two may be lost. A machine that loses its power meanwhile falls
-silent, and delays the others by no more than this."""
+"""How long an announcement remains valid.
+
+This tolerates two lost datagrams, and limits the failover delay if the machine loses power while draining.
+"""
 
 EMPTYING_WORDS = QUICK_WORDS + EMPTYING_MS_MAX // SLOW_MS
 FINAL_WORDS = 10
-"""How often the end is told."""
+"""The number of times that the final result is announced."""
 
 DISMISSAL = b"dismissed"
-"""To the process that waits: this life ends in good order, and there is nothing to say."""
+"""The message that makes the crash announcer exit silently during a clean shutdown."""
 
 
 class LinkTarget(msgspec.Struct, frozen=True):
-    """How to send on one link."""
+    """The interface and destination addresses for crash announcements on one link."""
 
     device: str
     targets: tuple[tuple[str, int], ...]
@@ -38,19 +40,19 @@ class LinkTarget(msgspec.Struct, frozen=True):
 
 
 class LastWordsPlan(msgspec.Struct, frozen=True):
-    """Replaces the one before as a whole."""
+    """The datagrams to send after a crash, and their destinations. Each plan completely replaces the previous one."""
 
     node: str
     ways: tuple[LinkTarget, ...]
     emptying: tuple[bytes, ...]
-    """Datagrams that say `emptying`, to be sent in this order, each once."""
+    """The datagrams that announce draining, to be sent once each and in order."""
     empty: tuple[bytes, ...]
     failed: tuple[bytes, ...]
     priority: int | None
-    """Of the real-time class to speak in; None: the usual class."""
+    """The real-time priority for the announcer, or None for normal scheduling."""
 
 
 def pauses_ms() -> Iterator[int]:
-    """How long to wait after each word."""
+    """Yield the delay after each draining announcement."""
     for number in range(EMPTYING_WORDS):
         yield QUICK_MS if number < QUICK_WORDS else SLOW_MS

@@ -1,5 +1,8 @@
-"""What a node's messaging layer does whichever engine makes its views (pure core): it lives and ends, keeps executor
-and controller running and told, and holds its promise of a reset. docs/design/messaging.md has what they rely on."""
+"""The pure core logic that both cluster stacks share.
+
+It manages incarnations, supervises and notifies the executor and controller, and tracks watchdog self-fencing.
+docs/design/messaging.md lists the guarantees that it provides.
+"""
 
 from abc import ABC, abstractmethod
 from enum import Enum
@@ -48,18 +51,18 @@ EngineEffect = TypeVar("EngineEffect")
 
 
 class Life(Enum):
-    """Where this node is in its life as a member of the cluster."""
+    """The lifecycle phase of the node's current incarnation."""
 
     BEGINNING = "beginning"
-    """Its generation is not on disk yet: it sends nothing and hears nobody."""
+    """The generation is not on disk yet, so the node neither sends nor accepts packets."""
     LIVING = "running"
     LEAVING = "leaving"
-    """It said goodbye, and sees to it that this arrives."""
+    """The node is delivering its leave announcement."""
     OVER = "stopped"
 
 
 class MessagingLayer(ABC, Generic[EngineEffect]):
-    """The part of the aggregate core that the engines share."""
+    """The base class of the top-level cores of the native and Corosync cluster stacks."""
 
     def __init__(self, name: str, settings: ClusterSettings, saved: DurableState, promise: Promise) -> None:
         self._name = name
@@ -70,12 +73,15 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._me = Member(name, saved.generation)
         self._voted_before = saved.voted
         self._informed: tuple[Member, ...] = ()
-        """The members that know what this node leaves running."""
+        """The members that know which resources this node leaves running."""
         self.awaited: tuple[str, ...] = ()
-        """The guests that may come when this node has left."""
+        """The guests that may still migrate to this node after it has left."""
         self.keeps_watchdog = False
-        """Whether the watchdog has to reset this machine although it stops in good order: services are left running
-        or may come, and others, who can't know it, would start them after the reset."""
+        """Whether the watchdog must reset the machine despite a clean shutdown.
+
+        This applies if resources may keep running here, and nodes that are unaware of them could assume a reset and
+        start them.
+        """
         self._departed = Departed()
         self._emptying = Emptying()
         self._emptying_told = NodesEmptying(())
@@ -87,7 +93,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._peers_changed = False
         self._dc = ""
 
-    # what an engine says and does
+    # methods that each cluster stack implements
 
     @property
     @abstractmethod
@@ -97,12 +103,12 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     @property
     @abstractmethod
     def quorum(self) -> Quorum:
-        """What the view is worth."""
+        """The quorum state of the current view."""
 
     @property
     @abstractmethod
     def hears(self) -> tuple[Member, ...]:
-        """The peers' lives that stream connections are worth while with."""
+        """The reachable peer incarnations, to which TCP streams should be open."""
 
     @property
     @abstractmethod
@@ -111,39 +117,39 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     @abstractmethod
     def _members_states(self) -> list[tuple[Member, PeerState]]:
-        """What the other members say of their crmd."""
+        """Return the controller state that each other member reports."""
 
     @abstractmethod
     def _live(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        """A life has begun, and may be heard of."""
+        """Start communicating as a new incarnation."""
 
     @abstractmethod
     def _readiness_changed(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        """This life may be in a view from now on, or no longer."""
+        """Handle a change in whether this node is ready to be a member."""
 
     @abstractmethod
     def _take_leave(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        """Say goodbye, and end then."""
+        """Send the leave announcement, and exit afterwards."""
 
-    # what the shell may look at
+    # state that the I/O shell reads
 
     @property
     def me(self) -> Member | None:
-        """This node's life, None while its generation is not on disk."""
+        """This node's incarnation, or None until its generation is on disk."""
         return self._me if self._life in (Life.LIVING, Life.LEAVING) else None
 
     @property
     def left_running(self) -> tuple[str, ...]:
-        """Resources that go on after this node has left, because they are not managed."""
+        """The unmanaged resources that keep running after this node has left."""
         return self._supervisor.left_running
 
     @property
     def resets_itself(self) -> bool:
-        """Whether the others count on this machine's reset where it is cut off."""
+        """Whether the peers rely on this node to reset itself if it is isolated."""
         return self._promise.given
 
     def may_feed_watchdog(self, now: Milliseconds) -> bool:
-        """Whether the shell may put the reset off: not where the others may count on it by now."""
+        """Return whether the watchdog may be fed. It must not be fed once the peers may be waiting for a reset."""
         return self._promise.may_feed(self._voters, self._departed.outside(self.view), now)
 
     @property
@@ -153,15 +159,15 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     @property
     def silence_ms(self) -> int:
-        """How long the loss of one node can keep the surviving nodes from hearing each other."""
+        """How long the loss of one node can interrupt communication between the surviving nodes."""
         return self._settings.deadtime_ms
 
     def watchdog_timeout_due(self) -> int:
-        """Return the timeout that the shell must set the watchdog to now, or 0. It answers with `watchdog_set`."""
+        """Return the watchdog timeout that the I/O shell must set now, or 0. The shell then calls `watchdog_set`."""
         return self._promise.timeout_due(self._relying())
 
     def watchdog_set(self, timeout_ms: int, *, offered_ms: int = 0) -> None:
-        """Record the watchdog's timeout. `offered_ms`: the device only supports this timeout instead of the due one."""
+        """Record the watchdog's timeout. `offered_ms` is the device's alternative to an unsupported requested value."""
         self._promise.armed(timeout_ms)
         self._promise.switch_to(offered_ms)
 
@@ -178,7 +184,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return self._promise.relying(nodes, self._departed.outside(self.view))
 
     def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
-        """The answer to StatusQuery."""
+        """Return the node's status for `heartbeat status`."""
         return Status(
             node=self._name,
             pid=pid,
@@ -195,9 +201,9 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     @abstractmethod
     def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
-        """Further lines of the status: what, and how it stands."""
+        """Return the stack-specific status lines as (name, state) pairs."""
 
-    # the node's life
+    # incarnations
 
     def _boot(self, booted: Booted, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
         self._predecessor_alive = booted.predecessor_alive
@@ -214,12 +220,14 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         effects: list[LayerEffect | EngineEffect] = [*greeting, *self._supervise(event, now)]
         if not self._predecessor_alive or event.process != "lrmd":
             return effects
-        self._predecessor_alive = False  # with a new executor nothing of an earlier layer is at work here any more
+        self._predecessor_alive = False  # a new executor starts only after the old processes have exited
         return [*effects, *self._live_if_ready(now)] if self._life is Life.BEGINNING else effects
 
     def _live_if_ready(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        """A generation is used only when it is on disk. While an earlier life is spoken for, this one is silent: its
-        first word would silence the other."""
+        """Activate the new incarnation once its generation is on disk and the previous crash announcer has finished.
+
+        Its first packet makes the peers reject any further announcements of the previous incarnation.
+        """
         generation = self._promises.synced.generation
         if self._predecessor_alive or generation < self._promises.asked.generation:
             return []
@@ -238,7 +246,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     def _leave(self, reason: str, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
         if self._life is not Life.LIVING:
             return self._end(0, reason)
-        # Of an awaited guest every member knows, by this node's history.
+        # Every member knows about incoming migrations from this node's operation history.
         informed = self._informed if self.left_running or self.view is None else self.view.members
         know = {self._name, *(member.name for member in informed)}
         down = self._departed.outside(self.view)
@@ -246,7 +254,8 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self.keeps_watchdog = may_run and not self._promise.may_end(know, self._voters, down)
         members = self.view.members if self.left_running and self.view is not None else ()
         if strangers := [member.name for member in members if member not in self._informed]:
-            # A goodbye would tell them that nothing runs here. They came while the controller gave its last word.
+            # These members joined after the controller finished. A leave announcement would imply to them that nothing
+            # runs here.
             return self._end(0, f"no goodbye is said: {', '.join(strangers)} can't know what is left running here")
         self._life = Life.LEAVING
         return [Note("notice", "node.leaving", f"{self._name} leaves the cluster"), *self._take_leave(now)]
@@ -320,7 +329,10 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return [*self._emptying.installed(view)]
 
     def _tell_view(self, message: ViewInstalled, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
-        """The executor first: it must not take the controller's first order for one of another view."""
+        """Send a new view to the executor and then to the controller.
+
+        In the opposite order, the executor could reject the controller's first request.
+        """
         view = message.view
         company = self._supervise(CompanyChanged(accompanied=len(view.members) > 1), now)
         return [TellExecutor(ViewState(view.number, self._me.generation)), ToController(message), *company]
@@ -332,7 +344,11 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return [TellExecutor(ViewState(0, self._me.generation)), ToController(ViewLost(reason)), *company]
 
     def _tell_news(self, now: Milliseconds) -> list[LayerEffect]:
-        """After each event. Who is being emptied crmd has to know before the view that such a node is missing from."""
+        """Notify the controller of changed peer states, draining nodes and watchdog promises.
+
+        This runs after each event. The controller must learn that a node is draining before it gets a view without that
+        node.
+        """
         if self._life is Life.OVER:
             return []
         effects = self._settle_promise(now) if self._life is Life.LIVING else []
@@ -347,7 +363,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return effects
 
     def _tell_peer_states(self) -> list[LayerEffect]:
-        """A member whose crmd is up when it joins is not worth a word; every change is."""
+        """Notify the controller of changes in the other controllers' states. A new member is assumed to be up."""
         if not self._peers_changed:
             return []
         self._peers_changed = False

@@ -1,4 +1,4 @@
-"""Lock files of the run directory: held for as long as a process lives, and only tried by others."""
+"""Lock files in the run directory. A process holds its lock until it exits, so others can test whether it is alive."""
 
 import fcntl
 import os
@@ -6,7 +6,7 @@ from pathlib import Path
 
 
 def is_locked(path: Path) -> bool:
-    """Whether a process holds this flock. Its holder takes it itself; here it is only tried."""
+    """Return whether a process holds the flock on `path`, without keeping the lock."""
     try:
         descriptor = os.open(path, os.O_RDWR | os.O_CLOEXEC)
     except FileNotFoundError:
@@ -21,7 +21,10 @@ def is_locked(path: Path) -> bool:
 
 
 def take_lock(path: Path) -> int | None:
-    """A descriptor that holds this flock until it and all its copies are closed; None while another one has it."""
+    """Acquire the flock on `path` and return its descriptor, or None if another process holds it.
+
+    The lock is released when the descriptor and all its duplicates are closed.
+    """
     descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)

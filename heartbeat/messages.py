@@ -1,4 +1,4 @@
-"""What heartbeat and crmd tell each other over the heartbeat socket (after `ipc.supervision.Attach`)."""
+"""The messages that the heartbeat daemon exchanges with the controller and with tools over its Unix socket."""
 
 from collections.abc import Iterable
 from typing import Literal
@@ -10,30 +10,37 @@ from ipc.supervision import Attach, SupervisorToChild
 from ipc.units import Milliseconds
 
 Engine = Literal["heartbeat", "corosync"]
-"""What is below the views: datagrams of our own, or a Corosync that runs beside this process."""
+"""The cluster stack: the native protocol or Corosync."""
 
 QuorumBasis = Literal["majority", "two_node", "alone", "votequorum", "none"]
-"""Why a view is quorate: a majority of all votes; half of two votes, kept because this node was in a quorate view
-with the other since it started; a node that started alone, after initdead; Corosync's word for fewer than a majority
-of more than two nodes; or not at all."""
+"""The reason why a view has quorum.
+
+- majority: it has more than half of all votes.
+- two_node: it has one of two votes, and this node has shared a quorate view with its peer since it started.
+- alone: one of two nodes started alone and waited for initdead.
+- votequorum: Corosync granted quorum without a majority, in a cluster of more than two nodes.
+- none: the view has no quorum.
+"""
 
 PeerState = Literal["up", "restarting", "emptying", "gone"]
-"""What a node says of its crmd: it runs; it died and is started again; it counts as gone, and what runs here is being
-stopped, because nothing fences; it counts as gone."""
+"""The state of a node's controller: running, restarting, failed and draining the node, or failed.
+
+A node drains only if fencing is disabled.
+"""
 
 Deaf = tuple[str, str]
-"""A node, and one that it does not hear."""
+"""A (receiver, sender) pair in which the receiver gets no heartbeats from the sender."""
 
 
 class Member(msgspec.Struct, frozen=True, order=True, gc=False, cache_hash=True):
-    """One life of a node's messaging layer: a restart, or a pause longer than deadtime, makes a new generation."""
+    """An incarnation of a node. A restart or a long pause of the heartbeat daemon increases the generation."""
 
     name: str
     generation: int
 
 
 class View(msgspec.Struct, frozen=True):
-    """An agreed membership. Numbers only grow, over cold starts too; members are sorted by name."""
+    """An agreed membership. View numbers always increase, even across restarts. Members are sorted by name."""
 
     number: int
     coordinator: str
@@ -46,7 +53,7 @@ class View(msgspec.Struct, frozen=True):
 
 
 class Quorum(msgspec.Struct, frozen=True):
-    """What the votes of the view are worth."""
+    """The quorum state of a view."""
 
     quorate: bool
     basis: QuorumBasis
@@ -55,9 +62,9 @@ class Quorum(msgspec.Struct, frozen=True):
     config_writes: bool
     """Whether configuration may be written without force."""
     undisputed: bool = False
-    """An arbiter has given its vote to this one of two nodes: the other one has no quorum."""
+    """Whether a tiebreaker chose this partition, so that the other partition cannot have quorum."""
     why: str = ""
-    """Without quorum: what is waited for and what a person can do, where there is more to say than the votes."""
+    """An explanation of the missing quorum and what to do about it, if the vote count is not the whole reason."""
     by_device: bool = False
     """A quorum device has chosen this partition, which is not a majority of the nodes. No other one has quorum."""
     history_since: int = 0
@@ -73,67 +80,67 @@ NO_QUORUM = Quorum(quorate=False, basis="none", votes=0, expected=0, config_writ
 
 
 class ClusterSettings(msgspec.Struct, frozen=True):
-    """What the controller has to know of the messaging layer's times, and how much it is to log."""
+    """The ha.cf settings that the controller needs, such as timeouts and the log level."""
 
     deadtime_ms: int
-    """A node that was silent for so long is lost."""
+    """The silence after which a node is declared lost."""
     crmd_restart_bound_ms: int = 5000
-    """A crmd that died and has not come back in this time is gone."""
+    """The time within which a crashed controller must restart before it is reported as gone."""
     stop_grace_ms: int = 0
-    """Without fencing: how long what a lost node ran is left alone after deadtime, so that it can be stopped there."""
+    """Without fencing, the extra time after deadtime that a lost node gets to stop its resources."""
     arbiter: str = ""
-    """The third machine that decides between two nodes; empty: there is none."""
+    """The name of the two-node cluster's arbiter, or an empty string."""
     debug: int = 0
-    """0: notices and worse; 1: what happens; 2: everything."""
+    """The log level: 0 for notices and above, 1 to add informational messages, 2 to add debug messages."""
     engine: Engine = "heartbeat"
     node_ids: tuple[tuple[str, int], ...] = ()
-    """Each node's name with its id in Corosync's list; empty on the other engine."""
+    """The (name, Corosync ID) pair of each node. Empty with the native stack."""
 
 
 # heartbeat -> crmd
 
 
 class Welcome(msgspec.Struct, frozen=True, tag=True):
-    """First message after Attach: who we are and where things stand."""
+    """The first message to a newly attached controller, with the node's identity and the complete membership state."""
 
     node: str
     generation: int
     nodes: tuple[str, ...]
-    """The nodes that have a vote: those that were committed last, else those that are configured."""
+    """The voters: the last committed list, or the configured nodes if none was committed."""
     settings: ClusterSettings
     view: View | None
     quorum: Quorum
     peers: tuple[tuple[str, PeerState], ...]
-    """State of the peers' crmd, as far as known."""
+    """The last known state of each peer's controller."""
     down: tuple[str, ...] = ()
-    """Nodes outside the view that are known to run nothing: they said goodbye, or an earlier crmd said KnownDown."""
+    """The nodes outside the view that run no resources, because they left cleanly or were reported by `KnownDown`."""
     emptying: tuple[str, ...] = ()
-    """As NodesEmptying says it."""
+    """The nodes that are stopping their resources after a crash; see `NodesEmptying`."""
     takes_files: bool = False
-    """TakeFiles is understood."""
+    """Whether the daemon supports `TakeFiles`."""
     lost: tuple[str, ...] = ()
-    """Nodes outside the view of which nobody knows what they run."""
+    """The nodes outside the view that may still be running resources."""
     lost_at: Milliseconds = Milliseconds(0)
-    """When the last of them was lost."""
+    """The time of the most recent loss of a node in `lost`."""
     stop_failed: tuple[str, ...] = ()
     """Lost nodes that reported that they could not stop all their resources."""
 
 
 class ViewInstalled(msgspec.Struct, frozen=True, tag=True):
-    """A new view holds from now on. `left` said goodbye in good order, `lost` did not."""
+    """A new view is in effect. The nodes in `left` left cleanly, and those in `lost` did not."""
 
     view: View
     quorum: Quorum
     left: tuple[str, ...]
     lost: tuple[str, ...]
     detected_at: Milliseconds
-    """When this node's detector expired for the first of `lost` (0: none lost)."""
+    """The time at which the failure detector first reported a node in `lost`, or 0 if none was lost."""
     deaf: tuple[Deaf, ...] = ()
-    """Of those that are lost although this node still hears them: who did not hear whom."""
+    """The failed (receiver, sender) paths that explain the loss of nodes that this node can still reach."""
 
 
 def unheard(node: str, deaf: Iterable[Deaf]) -> str:
-    """Why a node was lost that others heard to the end: `n3 did not hear n1`. Empty: nothing of that kind is known."""
+    """Describe the partial network failures that involve a lost node, or return an empty string if none is known."""
     speakers: dict[str, set[str]] = {}
     for listener, speaker in deaf:
         if node in (listener, speaker):
@@ -142,19 +149,21 @@ def unheard(node: str, deaf: Iterable[Deaf]) -> str:
 
 
 class ViewLost(msgspec.Struct, frozen=True, tag=True):
-    """This node is in no view (it was paused, or is coming up again): order nothing, send nothing."""
+    """This node is no longer in a view, for example after a pause. The controller must not act or send messages."""
 
     reason: str
 
 
 class QuorumChanged(msgspec.Struct, frozen=True, tag=True):
-    """Same view, other quorum (initdead passed for a node that started alone, or the node list changed)."""
+    """Quorum changed within the current view, for example because initdead expired or the node list changed."""
 
     quorum: Quorum
 
 
 class Delivered(msgspec.Struct, frozen=True, tag=True):
-    """A message of another member's crmd, in that member's order, within the view it was sent in."""
+    """A message from another member's controller, delivered in the sender's order and in the view in which it
+    was sent.
+    """
 
     sender: Member
     view: int
@@ -169,22 +178,22 @@ class PeerProcess(msgspec.Struct, frozen=True, tag=True):
 
 
 class SettingsChanged(msgspec.Struct, frozen=True, tag=True):
-    """The node goes on with other times."""
+    """The node's timeouts or other cluster settings have changed."""
 
     settings: ClusterSettings
 
 
 class LongPause(msgspec.Struct, frozen=True, tag=True):
-    """The messaging layer stood still for more than half of deadtime. `text` says so to people."""
+    """The heartbeat daemon was paused for more than half of deadtime. `text` is the warning for the administrator."""
 
     text: str
 
 
 class NodesEmptying(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
-    """The nodes whose messaging process died while what they ran is still being stopped; said at each change.
+    """The nodes that are still stopping their resources after their heartbeat daemon died. Sent on every change.
 
-    Where nothing fences, nothing is to be started before this is empty. It is said before the view without them, and
-    never for longer than they are heard to say it.
+    Without fencing, no resource may start until the list is empty. A node is listed before the view that excludes it,
+    and only while its crash announcements keep arriving.
     """
 
     nodes: tuple[str, ...]
@@ -193,22 +202,22 @@ class NodesEmptying(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=Tr
 
 
 class SelfReset(msgspec.Struct, frozen=True):
-    """The promise of one life: it resets itself when it may have been given up."""
+    """An incarnation's promise to reset itself by watchdog if its peers may have declared it lost."""
 
     name: str
     generation: int
     after_ms: int
-    """The time of its watchdog. Twice as long after a majority went on without it, it is down for certain."""
+    """The watchdog timeout. The node is certainly down twice this long after a majority continued without it."""
 
 
 class SelfResets(msgspec.Struct, frozen=True, tag=True):
-    """The promises of all nodes that are or were in this node's view; said at each change."""
+    """The watchdog reset promises of all current and former members of this node's view. Sent on every change."""
 
     nodes: tuple[SelfReset, ...]
 
 
 class StopRequested(msgspec.Struct, frozen=True, tag=True):
-    """Somebody asked this node to stop: move resources away, then answer with StopReady."""
+    """The node was asked to stop. The controller must move its resources away and then reply with `StopReady`."""
 
     reason: str
 
@@ -233,7 +242,10 @@ HeartbeatToController = (
 
 
 class Transmit(msgspec.Struct, frozen=True, tag=True):
-    """Send to these members of view `view` (empty: every other member). Dropped when that view is over."""
+    """Send a payload to the members in `to`, or to all other members if it is empty.
+
+    It is dropped if `view` has ended.
+    """
 
     to: tuple[str, ...]
     view: int
@@ -241,44 +253,44 @@ class Transmit(msgspec.Struct, frozen=True, tag=True):
 
 
 class StopReady(msgspec.Struct, frozen=True, tag=True):
-    """Nothing that the cluster manages runs here any more: say goodbye to the peers and stop."""
+    """No managed resource runs on this node any more, so the daemon can leave the cluster and exit."""
 
     leave: tuple[str, ...] = ()
-    """Resources that are not managed and go on; the other nodes have it on disk that they run here."""
+    """The unmanaged resources that keep running. The other nodes have recorded them on disk."""
     view: int = 0
-    """The number of the view whose members have it."""
+    """The number of the view whose members have recorded the resources in `leave`."""
     awaited: tuple[str, ...] = ()
-    """Guests that may still migrate here, which a hypervisor does without any cluster software."""
+    """The guests that may still migrate here, since a hypervisor completes a migration without the cluster."""
 
 
 class StopWaits(msgspec.Struct, frozen=True, tag=True):
-    """What a node that is to stop waits for, and what follows when it takes too long: for who asked it to stop."""
+    """A progress message for `heartbeat stop` that explains why the shutdown is waiting and what happens on timeout."""
 
     text: str
 
 
 class StillHere(msgspec.Struct, frozen=True, tag=True):
-    """Said every second by a controller whose event loop turns; one that stops saying it hangs, and is replaced."""
+    """The controller's keepalive, sent every second. A controller that stops sending it is killed and restarted."""
 
     fencing: bool = True
-    """Whether the cluster fences. Where it does not, nobody but the node itself makes sure that nothing runs on it."""
+    """Whether fencing is enabled. Without it, a failing node must stop its own resources."""
     self_resets: bool = False
-    """Whether the cluster counts on nodes that reset themselves by their watchdog (fencing-watchdog-timeout)."""
+    """Whether watchdog fencing is enabled (fencing-watchdog-timeout)."""
     dc: str = ""
-    """The node that decides for the cluster; empty: none that this one knows."""
+    """The name of the DC, or an empty string if none is known."""
 
 
 class NodeList(msgspec.Struct, frozen=True, tag=True):
-    """The committed list of nodes with a vote; heartbeat keeps it on disk and counts by it."""
+    """The committed list of voters, which the daemon stores on disk and uses to compute quorum."""
 
     nodes: tuple[str, ...]
 
 
 class KnownDown(msgspec.Struct, frozen=True, tag=True):
-    """A node was fenced in this life (0: of a life before this crmd's). Heartbeat remembers it for a crmd to come.
+    """An incarnation of a node was fenced. Generation 0 means one from before this controller started.
 
-    The status part of the CIB lives in the controllers alone. Where the only one of a view dies, it would be forgotten
-    that the other node is down, and it would be fenced again, perhaps while it starts.
+    The daemon remembers this for a restarted controller, because the CIB status exists only in the controllers' memory.
+    If a view's only controller crashed, the node would otherwise be fenced again, possibly while it boots.
     """
 
     name: str
@@ -286,7 +298,7 @@ class KnownDown(msgspec.Struct, frozen=True, tag=True):
 
 
 class Reset(msgspec.Struct, frozen=True, tag=True):
-    """This node must not go on (a stop failed after quorum was lost and a watchdog is armed): reboot it now."""
+    """Reboot this node immediately, for example because a stop failed after quorum was lost."""
 
     reason: str
 
@@ -297,22 +309,22 @@ ControllerToHeartbeat = Attach | Transmit | StopReady | StopWaits | StillHere | 
 
 
 class StatusQuery(msgspec.Struct, frozen=True, tag=True):
-    """`heartbeat status`."""
+    """A request for the daemon's status, as sent by `heartbeat status`."""
 
 
 class StopNode(msgspec.Struct, frozen=True, tag=True):
-    """`heartbeat stop`: leave in good order; answered by Stopped and the end of the connection."""
+    """A request to leave the cluster cleanly. The daemon replies with `Stopped` and closes the connection."""
 
     reason: str
     within_ms: int = 0
-    """The machine goes down after so long, whatever the node has done by then; 0: it stays on."""
+    """The time until the machine shuts down regardless of progress, or 0 if it is not shutting down."""
 
 
 class Stopped(msgspec.Struct, frozen=True, tag=True):
-    """Said last to who asked the node to stop."""
+    """The daemon's final reply to a client that asked the node to stop."""
 
     left_running: tuple[str, ...]
-    """Resources that are not managed, and go on."""
+    """The unmanaged resources that keep running."""
 
 
 class LinkStatus(msgspec.Struct, frozen=True):
@@ -322,11 +334,11 @@ class LinkStatus(msgspec.Struct, frozen=True):
     peers_heard: tuple[str, ...]
     narrow: tuple[NarrowPath, ...] = ()
     addresses: tuple[tuple[str, str], ...] = ()
-    """Of nodes, this one too, the address that each had there last; empty where Corosync is the engine."""
+    """The last known address of each node on the link, including this node. Empty with Corosync."""
 
 
 class Status(msgspec.Struct, frozen=True, tag=True):
-    """Answer to StatusQuery."""
+    """The heartbeat daemon's membership, quorum, link and process status."""
 
     node: str
     pid: int
@@ -337,24 +349,27 @@ class Status(msgspec.Struct, frozen=True, tag=True):
     links: tuple[LinkStatus, ...]
     processes: tuple[tuple[str, str], ...]
     dc: str = ""
-    """The node that decides for the cluster, as the controller said last; empty: there is none."""
+    """The name of the DC as last reported by the controller, or an empty string."""
     refused: tuple[RefusedSender, ...] = ()
-    """Whose packets were not accepted just now."""
+    """The senders whose packets were recently rejected."""
     commands: Literal["", "on", "off", "unencrypted"] = ""
-    """Whether commands may go over this node's links; empty: its version does not know of them."""
+    """Whether remote commands can use this node's links. Empty if its version does not support them."""
     only_ipv4: tuple[str, ...] = ()
-    """The nodes whose version knew nothing else when they were heard last."""
+    """The nodes whose software version did not support IPv6 when they were last seen."""
     engine: Engine = "heartbeat"
     node_ids: tuple[tuple[str, int], ...] = ()
-    """As in ClusterSettings."""
+    """The (name, Corosync ID) pair of each node. Empty with the native stack."""
     deadtime_ms: int = 0
-    """0: its version does not say."""
+    """The active deadtime, or 0 if the daemon's version does not report it."""
     is_arbiter_silent: bool = False
     """Whether an arbiter is configured and does not answer."""
 
 
 def why_no_commands(status: Status | None) -> str:
-    """Why no command goes over the links of a node; empty: they do. None: its messaging layer does not answer."""
+    """Return why remote commands cannot use a node's links, or an empty string if they can.
+
+    `status` is None if the node's heartbeat daemon did not respond.
+    """
     return {
         "on": "",
         "off": "ha.cf has 'remote-commands off'",

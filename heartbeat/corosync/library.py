@@ -1,8 +1,10 @@
-"""Corosync's client libraries, typed. Sources: their headers, and cpg_overview(3), cmap_overview(3), votequorum(5).
+"""Typed ctypes bindings for Corosync's client libraries.
 
-Every call blocks until Corosync answers, which one that stands still never does: a daemon gives each handle a thread,
-and a tool asks by `within`. What asks is repeated while Corosync says "try again"; `Group` leaves that to its caller.
-All raise CorosyncError.
+Every call blocks until Corosync responds, which is forever if Corosync hangs. Daemons therefore give each handle its
+own thread, and tools use `within`. Calls are retried on CS_ERR_TRY_AGAIN, except that `Group` leaves retries to its
+caller. All calls can raise CorosyncError.
+
+Sources: the library headers, cpg_overview(3), cmap_overview(3) and votequorum(5).
 """
 
 import ctypes
@@ -25,7 +27,7 @@ Answer = TypeVar("Answer")
 Value = int | float | str | bytes
 
 ANSWER_S = 20.0
-"""A change of the ring keeps Corosync busy for some seconds."""
+"""The default timeout. A membership change can keep Corosync busy for several seconds."""
 LINKS_MAX = 8
 
 _AGAIN_S = 0.02
@@ -35,7 +37,7 @@ _MODEL_V1 = 1
 
 
 class Code(IntEnum):
-    """Those of `cs_error_t` that somebody acts on."""
+    """The `cs_error_t` values that Pacekeeper handles."""
 
     OK = 1
     LIBRARY = 2
@@ -48,7 +50,7 @@ class Code(IntEnum):
 
 
 class CorosyncError(OSError):
-    """Corosync did not do it; the text is for people. `code` is the library's, 0 where it was not reached."""
+    """A Corosync call failed. `code` is the library's error code, or 0 if the library did not return one."""
 
     def __init__(self, text: str, code: int = 0) -> None:
         super().__init__(text)
@@ -56,11 +58,11 @@ class CorosyncError(OSError):
 
 
 class NotRunning(CorosyncError):
-    """Nobody is at the other end, or not any more."""
+    """Corosync is not running, or has exited."""
 
 
 def within(ask: Callable[[], Answer], seconds: float = ANSWER_S) -> Answer:
-    """What `ask` returns or raises. It runs in a thread, which is left behind when the time is over."""
+    """Call `ask` in a thread and return its result. On timeout, abandon the thread and raise CorosyncError."""
     answer: Future[Answer] = Future()
 
     def run() -> None:
@@ -86,7 +88,7 @@ def _load(name: str, version: int) -> ctypes.CDLL:
 
 
 def load_all() -> None:
-    """Find out whether a library is missing."""
+    """Load all Corosync libraries. Raises CorosyncError if one is missing."""
     for kind in (Cmap, Cfg, Votequorum, Quorum, Group):
         _load(*kind.LIBRARY)
 
@@ -102,7 +104,7 @@ def _error(function: str, code: int) -> CorosyncError:
 
 
 class _Handle:
-    """One connection, to be used by one thread at a time; a context manager."""
+    """A connection to a Corosync service, usable as a context manager. It is not thread-safe."""
 
     LIBRARY: ClassVar[tuple[str, int]]
     PREFIX: ClassVar[str]
@@ -111,7 +113,7 @@ class _Handle:
         self._library = _load(*self.LIBRARY)
         self._handle = c_uint64()
         self._called: list[Callable[[], None]] = []
-        """What callbacks have left to do. An exception inside of one would be lost."""
+        """Calls deferred by ctypes callbacks, because an exception raised inside such a callback would be lost."""
         self._insist(function, byref(self._handle), *arguments)
 
     def __enter__(self) -> Self:
@@ -121,13 +123,13 @@ class _Handle:
         self._call("finalize", self._handle)
 
     def fileno(self) -> int:
-        """Readable when there is something to dispatch, or Corosync has ended."""
+        """Return a descriptor that becomes readable when an event is pending or Corosync exits."""
         descriptor = c_int()
         self._ask("fd_get", byref(descriptor))
         return descriptor.value
 
     def dispatch(self) -> bool:
-        """Give one thing that has come to whom it is for. False: nothing had come."""
+        """Run the callback for one pending event. Return False if no event was pending."""
         has_come = self._try("dispatch", _DISPATCH_ONE_NONBLOCKING)
         while self._called:
             self._called.pop(0)()
@@ -146,7 +148,7 @@ class _Handle:
         return self._insist(function, self._handle, *arguments, unless=unless)
 
     def _insist(self, function: str, *arguments: object, unless: int = Code.OK) -> bool:
-        """False: the answer was the code `unless`."""
+        """Call a library function, retrying while Corosync is busy. Return False if it fails with the code `unless`."""
         while (code := self._call(function, *arguments)) == Code.TRY_AGAIN:
             time.sleep(_AGAIN_S)
         if code not in (Code.OK, unless):
@@ -170,7 +172,7 @@ _CMAP_ALL_BELOW = 1 | 2 | 4 | 8
 
 
 class Cmap(_Handle):
-    """The keys of the running Corosync: cmap_keys(7)."""
+    """Access to the running Corosync's configuration database; see cmap_keys(7)."""
 
     LIBRARY = ("cmap", 4)
     PREFIX = "cmap"
@@ -180,7 +182,7 @@ class Cmap(_Handle):
         self._kept: list[object] = []
 
     def get(self, key: str) -> Value | None:
-        """None: there is no such key."""
+        """Return the value of a key, or None if the key does not exist."""
         data = ctypes.create_string_buffer(_CMAP_VALUE_BYTES_MAX)
         size, kind = c_size_t(len(data)), c_int()
         if not self._ask("get", key.encode(), data, byref(size), byref(kind), unless=Code.NOT_EXIST):
@@ -191,7 +193,7 @@ class Cmap(_Handle):
         return data.value.decode(errors="replace") if kind.value == _CMAP_STRING else data.raw[: size.value]
 
     def below(self, prefix: str) -> dict[str, Value]:
-        """All keys that begin so, by their whole names."""
+        """Return all keys that start with `prefix`, with their values."""
         cursor, key = c_uint64(), ctypes.create_string_buffer(_CMAP_KEY_BYTES_MAX)
         self._ask("iter_init", prefix.encode(), byref(cursor))
         keys = []
@@ -201,7 +203,7 @@ class Cmap(_Handle):
         return {name: value for name in keys if (value := self.get(name)) is not None}
 
     def track(self, prefix: str, changed: Callable[[], None]) -> None:
-        """Have `dispatch` tell of each change below a prefix."""
+        """Make `dispatch` call `changed` whenever a key that starts with `prefix` changes."""
         notify = _CmapNotify(lambda *_: self._called.append(changed))
         self._kept.append(notify)
         self._ask("track_add", prefix.encode(), _CMAP_ALL_BELOW, notify, None, byref(c_uint64()))
@@ -234,18 +236,18 @@ _SHUTDOWN_REQUEST = _SHUTDOWN_NO = 0
 
 @dataclass(frozen=True, slots=True)
 class LinkState:
-    """One link to one other node."""
+    """The state of one Corosync link to another node."""
 
     number: int
     connected: bool
     mtu: int
     local: str
     remote: str
-    """The addresses of its ends, as Corosync has looked them up; right with knet alone."""
+    """The peer's address as resolved by Corosync. Both addresses are valid only with the knet transport."""
 
 
 class Cfg(_Handle):
-    """Links, and orders to Corosync itself."""
+    """Corosync's administration service, which provides link status, configuration reload and shutdown."""
 
     LIBRARY = ("cfg", 7)
     PREFIX = "corosync_cfg"
@@ -255,13 +257,13 @@ class Cfg(_Handle):
         super().__init__("initialize", byref(self._asked))
 
     def local_node(self) -> int:
-        """This node's id."""
+        """Return the local node's Corosync ID."""
         node = c_uint32()
         self._ask("local_get", byref(node))
         return node.value
 
     def links_to(self, node: int) -> tuple[LinkState, ...]:
-        """Those that are configured."""
+        """Return the state of each configured link to a node."""
         status = _NodeStatus()
         self._ask("node_status_get", c_uint32(node), _MODEL_V1, byref(status))
         return tuple(
@@ -277,26 +279,29 @@ class Cfg(_Handle):
         )
 
     def first_address(self, node: int) -> str:
-        """Empty for an unknown node. Those of further links come mangled where they are of another family."""
+        """Return a node's address on its first link, or an empty string for an unknown node.
+
+        The library returns corrupt addresses for further links if they use another address family.
+        """
         count, found = c_int(), (_NodeAddress * LINKS_MAX)()
         self._ask("get_node_addrs", c_uint32(node), c_size_t(LINKS_MAX), byref(count), found, unless=Code.NOT_EXIST)
         return _address(bytes(found[0].address)) if count.value else ""
 
     def reload(self) -> None:
-        """Have all nodes of the ring read their corosync.conf again."""
+        """Make all nodes in the ring reload corosync.conf."""
         self._ask("reload_config")
 
     def shut_down(self) -> None:
-        """Have Corosync leave the ring and end, unless one of its clients objects."""
+        """Ask Corosync to leave the ring and exit. Raises CorosyncError if a client vetoes the shutdown."""
         if not self._ask("try_shutdown", _SHUTDOWN_REQUEST, unless=Code.BUSY):
             raise CorosyncError("Corosync does not stop: a node still runs on it, or DLM; stop that first", Code.BUSY)
 
     def object_to_shutdowns(self) -> None:
-        """From now on `dispatch` says no where Corosync asks whether it may end."""
+        """Make `dispatch` veto requests to shut Corosync down."""
         self._ask("trackstart", c_uint8(0))
 
     def _refuse_shutdown(self) -> None:
-        self._call("replyto_shutdown", self._handle, _SHUTDOWN_NO)  # too late where it was forced
+        self._call("replyto_shutdown", self._handle, _SHUTDOWN_NO)  # has no effect on a forced shutdown
 
 
 def _address(sockaddr: bytes) -> str:
@@ -309,7 +314,7 @@ def _address(sockaddr: bytes) -> str:
 
 
 class VoteFlag(IntFlag):
-    """Those of VOTEQUORUM_INFO_... that somebody looks at."""
+    """The VOTEQUORUM_INFO_* flags that Pacekeeper uses."""
 
     TWO_NODE = 1
     LAST_MAN_STANDING = 8
@@ -322,12 +327,12 @@ class VoteFlag(IntFlag):
 
 @dataclass(frozen=True, slots=True)
 class Votes:
-    """votequorum_getinfo(3)."""
+    """The vote counts and flags returned by votequorum_getinfo(3)."""
 
     own: int
     expected: int
     total: int
-    """Of the present ring."""
+    """The total votes in the current ring."""
     needed: int
     flags: VoteFlag
 
@@ -341,7 +346,7 @@ class _VoteInfo(Structure):
 
 
 class Votequorum(_Handle):
-    """How votes are counted."""
+    """A connection to Corosync's votequorum service, which reports vote counts."""
 
     LIBRARY = ("votequorum", 8)
     PREFIX = "votequorum"
@@ -350,7 +355,7 @@ class Votequorum(_Handle):
         super().__init__("initialize", None)
 
     def votes(self, node: int = 0) -> Votes:
-        """As they are counted here, with a node's own; 0: this one."""
+        """Return the current vote counts, including the votes of `node`. Node 0 means the local node."""
         info = _VoteInfo()
         self._ask("getinfo", c_uint32(node), byref(info))
         flags = VoteFlag(info.flags)
@@ -369,13 +374,13 @@ class _QuorumModel(Structure):
 
 
 class Quorum(_Handle):
-    """Whether there is quorum, together with the ring that this is true of."""
+    """A subscription to Corosync's quorum state. Each notification identifies the ring that it applies to."""
 
     LIBRARY = ("quorum", 5)
     PREFIX = "quorum"
 
     def __init__(self, said: Callable[[RingId, bool], None]) -> None:
-        """`dispatch` calls `said` with how it is now, and then at each change."""
+        """`dispatch` calls `said` with the current quorum state, and then on every change."""
 
         def notify(_handle: int, quorate: int, ring: _RingId, *_: object) -> None:
             self._called.append(functools.partial(said, RingId(ring.seq, ring.nodeid), bool(quorate)))
@@ -417,7 +422,7 @@ class _GroupModel(Structure):
 
 
 class Group(_Handle):
-    """A closed process group. `join`, `leave` and `send` return False for "try again"."""
+    """A Corosync closed process group (CPG). `join`, `leave` and `send` return False if they must be retried."""
 
     LIBRARY = ("cpg", 4)
     PREFIX = "cpg"
@@ -428,7 +433,7 @@ class Group(_Handle):
         delivered: Callable[[Process, bytes], None],
         changed: Callable[[GroupChanged | RingChanged], None],
     ) -> None:
-        """Both are called by `dispatch`."""
+        """`dispatch` calls `delivered` for each message and `changed` for each membership change."""
         self._name = _GroupName(len(name), name.encode())
 
         def deliver(_handle: int, _name: int, node: int, pid: int, data: int, size: int) -> None:
@@ -451,13 +456,13 @@ class Group(_Handle):
         super().__init__("model_initialize", _MODEL_V1, byref(self._model), None)
 
     def local_node(self) -> int:
-        """This node's id."""
+        """Return the local node's Corosync ID."""
         node = c_uint32()
         self._ask("local_get", byref(node))
         return node.value
 
     def join(self) -> bool:
-        """False, too, while Corosync still knows an earlier handle of this process there."""
+        """Join the group. Return False if Corosync is busy or still lists an earlier handle of this process."""
         try:
             return self._try("join", byref(self._name))
         except CorosyncError as error:
@@ -466,9 +471,9 @@ class Group(_Handle):
         return False
 
     def leave(self) -> bool:
-        """The others are told `leave`; without it, `procdown`."""
+        """Leave the group, so that the other members see the reason `leave` instead of `procdown`."""
         return self._try("leave", byref(self._name))
 
     def send(self, data: bytes) -> bool:
-        """To all members, this one too, in one order for all."""
+        """Send a message in total order to all members, including this one."""
         return self._try("mcast_joined", _AGREED, byref(_Iovec(data, len(data))), 1)

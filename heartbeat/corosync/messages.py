@@ -1,4 +1,4 @@
-"""What the nodes say to each other in Corosync's closed process group."""
+"""The messages that heartbeat daemons exchange in the Corosync process group."""
 
 import msgspec
 
@@ -6,49 +6,49 @@ from heartbeat.messages import Member, PeerState
 
 GROUP = "pacekeeper"
 LAST_WORDS_GROUP = "pacekeeper-last-words"
-"""All daemons listen there to who speaks for a dead one (`heartbeat.corosync.last_words`)."""
+"""The process group in which all daemons receive crash announcements (`heartbeat.corosync.last_words`)."""
 
 PAYLOAD_BYTES_MAX = 64 * 1024
-"""What is longer goes by a stream, or in pieces of this size where there is none."""
+"""The largest payload sent through the group. Larger ones use a TCP stream, or are fragmented if there is none."""
 
 
 class RingId(msgspec.Struct, frozen=True, order=True, array_like=True):
-    """One membership of Corosync. The sequences that one node sees only grow."""
+    """The ID of a Corosync membership. The sequence numbers that a node sees always increase."""
 
     sequence: int
     representative: int
 
 
 class Process(msgspec.Struct, frozen=True, order=True, array_like=True):
-    """A member of the group, as Corosync names it."""
+    """A member of the process group, identified by Corosync node ID and PID."""
 
     node: int
     pid: int
 
 
 class Companion(msgspec.Struct, frozen=True, array_like=True):
-    """A life that is in the sender's view, and was in each of its views from the one with this number on."""
+    """A member that has been in all of the sender's views since view number `since`."""
 
     member: Member
     since: int
 
 
 class Proposal(msgspec.Struct, frozen=True, array_like=True):
-    """A node's word for one view number: the only one in all its lives. The number was on its disk before."""
+    """A node's proposal for a view. A node proposes each number at most once, and stores it on disk beforehand."""
 
     number: int
     ring: RingId
     nodes: tuple[int, ...]
     """The ids of the view's members, sorted."""
     origin: int
-    """The number of the view that the sender comes from; 0: none."""
+    """The number of the sender's current view, or 0."""
     companions: tuple[Companion, ...]
     writes: bool
-    """The configuration could be written in that view."""
+    """Whether the sender's current view allows configuration changes."""
 
 
 class Standing(msgspec.Struct, frozen=True, tag="s", array_like=True):
-    """How a node stands. Said when that changes, and a keepalive after the one before has come back."""
+    """A node's status message. It is sent on each change, and periodically once the previous one has been delivered."""
 
     sender: Member
     sequence: int
@@ -58,40 +58,43 @@ class Standing(msgspec.Struct, frozen=True, tag="s", array_like=True):
     resets_after_ms: int = 0
     hears: tuple[Member, ...] = ()
     answers: tuple[int, ...] = ()
-    """These three as in a heartbeat: `heartbeat.quorum.self_reset`."""
+    """Acknowledged sequence numbers for watchdog fencing, as in a heartbeat; see `heartbeat.quorum.self_reset`."""
 
 
 class Goodbye(msgspec.Struct, frozen=True, tag="g", array_like=True):
-    """The sender's executor has ended, and nothing that is managed runs there."""
+    """A leave announcement: the sender's executor has exited, and no managed resource runs on the node."""
 
     sender: Member
 
 
 class Silent(msgspec.Struct, frozen=True, tag="x", array_like=True):
-    """These are in the group and do not take part. Nobody listens to them until they have left it."""
+    """Declares processes unresponsive. All members ignore them until they have left the group."""
 
     processes: tuple[Process, ...]
 
 
 class Unheard(msgspec.Struct, frozen=True, tag="u", array_like=True):
-    """This life speaks, and the sender does not listen to it: it has missed the word that it is silent."""
+    """Informs a node that it is being ignored, in case it missed the `Silent` message that excluded it."""
 
     life: Member
 
 
 class Carried(msgspec.Struct, frozen=True, tag="c", array_like=True):
-    """A controller's message, a piece of it, or its place in the order. All get it; it is for those in `to`."""
+    """A controller message, a fragment of one, or a placeholder for one that is sent over TCP.
+
+    All members receive it, but only those in `to` deliver it.
+    """
 
     view: int
     serial: int
-    """Counts the sender's in this view, from 1."""
+    """The sender's message counter within the view, starting at 1."""
     to: tuple[str, ...]
-    """Empty: every other member."""
+    """The recipients. An empty tuple means all other members."""
     payload: bytes
     more: bool = False
-    """The next one goes on with this payload."""
+    """Whether another fragment follows."""
     streamed: bool = False
-    """The payload is the next one that comes by the sender's stream."""
+    """Whether this is a placeholder for the next message on the sender's TCP stream."""
 
 
 GroupMessage = Standing | Goodbye | Silent | Unheard | Carried

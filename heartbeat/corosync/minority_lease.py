@@ -16,7 +16,7 @@ class MinorityLease:
         self._applies = False
 
     def renew(self, quorum: Quorum, answered: Milliseconds, timeouts: Timeouts, now: Milliseconds) -> None:
-        """Record that all members of the current view have answered a standing that was sent at `answered`."""
+        """Record that all members of the current view have acknowledged a status message sent at time `answered`."""
         is_half = quorum.undisputed and 2 * quorum.votes == quorum.expected
         self._applies = is_half or quorum.by_device
         if quorum.basis == "majority":

@@ -1,7 +1,7 @@
-"""The messaging layer of one node on Corosync as one object: views, quorum, delivery and supervisor behind one door.
+"""The top-level core of a node on Corosync, which combines views, quorum, message delivery and the supervisor.
 
-It hands events to the smaller cores, gives what one of them finds out to the others, and says in standings what all of
-them have to say. docs/design/corosync.md has the protocol.
+It routes events between these smaller cores and publishes their state in status messages. docs/design/corosync.md
+describes the protocol.
 """
 
 from msgspec.structs import replace
@@ -84,7 +84,7 @@ GOODBYE_TIMER = "group.goodbye"
 
 
 class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
-    """The aggregate core. The shell (or the simulator) performs what `handle` returns, in order."""
+    """The messaging layer's state machine on Corosync. The I/O shell or the simulator performs its effects."""
 
     def __init__(
         self,
@@ -96,10 +96,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         message_max: int = MESSAGE_BYTES_MAX,
         payload_max: int = PAYLOAD_BYTES_MAX,
     ) -> None:
-        """`initdead_ms`: how long nodes are waited for at the start, and one whose Corosync has come alone.
+        """Create the core from Corosync's settings and the node's saved state.
 
-        `settings`: what the controller is told, but for what `ring` says.
-        `message_max`, `payload_max`: the longest message between controllers, and the longest that the group carries.
+        `initdead_ms` is how long to wait for starting nodes, including those on which only Corosync runs so far. `ring`
+        overrides the corresponding values in `settings`. `message_max` limits controller messages, and `payload_max`
+        limits payloads sent through the process group.
         """
         self._timeouts = ring.timeouts
         promise = Promise(name, self._timeouts.keepalive_ms, self._timeouts.silence_ms)
@@ -110,11 +111,13 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         self._payload_max = payload_max
         self._quorum = RingQuorum()
         self._is_closed = False
-        """Nobody new is let into the view: only its members know what this node leaves running."""
+        """Whether new members are refused, because only current members know which resources this node leaves
+        running.
+        """
         self._start_ends_at: Milliseconds | None = None
-        """Initdead after the group was first joined."""
+        """The end of the startup wait, which is initdead after the node first joined the group."""
         self._unmet = {node.id for node in ring.nodes} - {ring.node}
-        """Who has not been in a view with this node since it started; nobody once there was quorum."""
+        """The nodes that have not shared a view with this node since it started. Cleared once there is quorum."""
         self._forget_life()
 
     def _forget_life(self) -> None:
@@ -122,28 +125,28 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         self._delivery = GroupDelivery(self._me, self._message_max, self._payload_max, self._timeouts.deadtime_ms)
         self._has_joined = False
         self._process: Process | None = None
-        """This process as the group names it, once its first standing has come back."""
+        """This process's identity in the group, known once its first status message has been delivered."""
         self._standing: Standing | None = None
-        """What was said last."""
+        """The last status message sent."""
         self._turn_ends_with = 0
-        """The sequence of the standing that is going round for the turn; 0: none is."""
+        """The sequence number of the status message whose delivery ends the current round, or 0."""
         self._answered_at = Milliseconds(0)
-        """When something of our own came back last, or the stay in the group began."""
+        """The time at which this node last received one of its own messages, or joined the group."""
         self._unanswered_turns = 0
-        """For how many turns an agreed view has waited for votequorum."""
+        """The number of rounds for which an agreed view has waited for votequorum."""
         self._came_at: dict[int, Milliseconds] = {}
-        """When the ring's nodes came into it, of those that have not been in a view with this life since."""
+        """The time at which each node entered the ring, for nodes that have not joined this node's view since."""
         self._has_new_ring = False
-        """One was formed since something of our own came back."""
+        """Whether a ring has formed since this node last received one of its own messages."""
         self._covers_ring = False
         """Every node of the view's ring is a member of the view."""
         self._lease = MinorityLease()
         self._returned = 0
-        """The sequence of the last standing of our own that came back."""
+        """The sequence number of this node's last delivered status message."""
         self._owes_answer = False
-        """A peer waits for this node's answer before it lengthens its watchdog timeout."""
+        """Whether a peer needs this node's acknowledgement before it can lengthen its watchdog timeout."""
 
-    # what the shell may look at
+    # state that the I/O shell reads
 
     @property
     def view(self) -> View | None:
@@ -152,21 +155,24 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     @property
     def quorum(self) -> Quorum:
-        """What the view is worth."""
+        """The quorum state of the current view."""
         return self._quorum.result
 
     @property
     def hears(self) -> tuple[Member, ...]:
-        """The peers' lives that speak in the group."""
+        """The peer incarnations that are sending status messages in the group."""
         return tuple(sorted(standing.sender for standing in self._views.peers.values()))
 
     @property
     def silence_ms(self) -> int:
-        """Includes the wait for a quorum device."""
+        """How long the loss of a node can interrupt communication, including the wait for a quorum device."""
         return self._timeouts.silence_ms
 
     def may_feed_watchdog(self, now: Milliseconds) -> bool:
-        """Also allow it in a quorate partition that is not a majority."""
+        """Return whether the watchdog may be fed.
+
+        On Corosync, a quorate partition without a majority may also qualify.
+        """
         return super().may_feed_watchdog(now) or self._lease.holds(self._timeouts, now)
 
     @property
@@ -190,10 +196,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         names = {node.id: node.name for node in self._ring.nodes}
         return tuple(sorted(names.get(node, f"node {node}") for node in nodes))
 
-    # the door
+    # event handling
 
     def handle(self, event: CorosyncEvent, now: Milliseconds) -> list[CorosyncEffect]:
-        """Take one event; the effects are to be performed in order."""
+        """Handle one event and return the effects to perform, in order."""
         if self._life is Life.OVER:
             return []
         effects = self._dispatch(event, now)
@@ -251,7 +257,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             return [LeaveGroup(), *self._end(0, "this node left the cluster; Corosync did not deliver its goodbye")]
         if name == TURN_TIMER and self._life is Life.LIVING and self._has_joined:
             return self._turn(now)
-        return []  # `handle` looks after every event whether somebody is still waited for
+        return []  # `handle` rechecks the awaited nodes after every event
 
     def _reconfigured(self, ring: RingSettings, now: Milliseconds) -> list[CorosyncEffect]:
         self._ring, self._listed = ring, _listed(ring)
@@ -260,7 +266,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             self._timeouts, self._delivery.patience_ms = timeouts, timeouts.deadtime_ms
             self._promise.retime(timeouts.keepalive_ms, timeouts.silence_ms)
             self._promise.switch_to(timeouts.watchdog_ms)
-            # The old interval between two turns may count as a stall under the new timeouts.
+            # The previous interval between rounds could count as a stall under the new timeouts.
             self._answered_at = now
             effects.append(SetTimer(TURN_TIMER, now))
         before, self._settings = self._settings, _told(self._settings, ring)
@@ -274,7 +280,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             if answered is not None:
                 self._lease.renew(self.quorum, answered, self._timeouts, now)
 
-    # the node's life
+    # incarnations
 
     def _live(self, now: Milliseconds) -> list[CorosyncEffect]:
         self._forget_life()
@@ -295,7 +301,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return self._live_anew("node.paused", reason, now)
 
     def _live_anew(self, event: str, reason: str, now: Milliseconds) -> list[CorosyncEffect]:
-        """The others went on without this node, or may have: whatever it knows of them, and they of it, is over."""
+        """Leave the group and start a new incarnation, because the peers may have continued without this node."""
         if self._life is not Life.LIVING:
             return []
         effects: list[CorosyncEffect] = [LeaveGroup()] if self._has_joined else []
@@ -307,13 +313,16 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return [*effects, *self._tell_view_lost(reason, now)] if had_view else effects
 
     def _take_leave(self, now: Milliseconds) -> list[CorosyncEffect]:
-        """To leave the group is no goodbye, and may overtake what is not sent yet: so that has to come back first."""
+        """Send the leave announcement, and stay in the group until it is delivered.
+
+        Leaving the group does not count as a clean leave, and could overtake unsent messages.
+        """
         if not self._has_joined:
             return self._end(0, "this node left the cluster")
         mine = self._views.proposal
         nodes = () if mine is None or self._views.is_settled else tuple(set(mine.nodes) & set(self._views.nodes))
         if self.left_running and not self._views.names_only(self._informed, nodes):
-            # They may have installed the view with this node, and would take its goodbye for an empty node.
+            # New members may have installed the proposed view, and would assume that a node that leaves runs nothing.
             return [LeaveGroup(), *self._end(0, "no goodbye is said: not all can know what is left running here")]
         return [Multicast(Goodbye(self._me)), SetTimer(GOODBYE_TIMER, Milliseconds(now + self._stall_ms))]
 
@@ -335,7 +344,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             case GroupDelivered(message=Unheard(life)) if life == self._me:
                 return self._live_anew("node.dropped", "another node does not listen to this one", now)
             case GroupDelivered(sender, Standing(life)) if self._views.ignores(sender):
-                # It would go on alone in a ring that has quorum. A ghost may have had the number of its process.
+                # Otherwise the sender would continue alone in a quorate ring. Its PID may match a stale group entry.
                 return [Multicast(Unheard(life))]
             case GroupDelivered(sender, message):
                 return self._delivered(sender, message, now) if self._views.listens_to(sender) else []
@@ -349,10 +358,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         for each in change.left:
             life = self._views.life_of(each.process)
             if each.reason == "procdown" and life is not None and not self._supervisor.fencing:
-                # Its node runs everything still, and its last words come after this one.
+                # The node's resources are still running, and its crash announcements will arrive only later.
                 effects += self._emptying.heard(LastWord(life, "emptying", self._timeouts.deadtime_ms), now)
         if self._views.group_changed(change.members, change.left, now) and (ignored := self._views.ignored):
-            effects.append(Multicast(Silent(ignored)))  # who has come does not know of them
+            effects.append(Multicast(Silent(ignored)))  # inform the processes that just joined
         return effects
 
     def _delivered(self, sender: Process, message: GroupMessage, now: Milliseconds) -> list[CorosyncEffect]:
@@ -397,7 +406,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return [Multicast(Silent(silent))] if silent else []
 
     def _declared_silent(self, processes: tuple[Process, ...], now: Milliseconds) -> list[CorosyncEffect]:
-        """It counts at its place in the order, for its sender too: of two that accuse each other one stays."""
+        """Exclude the processes that a `Silent` message lists.
+
+        The message takes effect in delivery order, even for its sender. If two nodes accuse each other, one of them
+        therefore remains.
+        """
         if self._process in processes:
             return self._live_anew("node.dropped", "the others found this node silent", now)
         silent = tuple(process for process in processes if self._views.listens_to(process))
@@ -412,7 +425,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return self._timeouts.stall_ms(is_new_ring=self._has_new_ring)
 
     def _turn(self, now: Milliseconds) -> list[CorosyncEffect]:
-        """One standing at a time goes round for the turns, so that they stand still with the ring."""
+        """Start the next status round, unless the previous one is unfinished.
+
+        Rounds thus pause while the ring stalls.
+        """
         if now + self._timeouts.keepalive_ms - self._answered_at > self._stall_ms:
             reason = f"Corosync has delivered nothing of this node for {now - self._answered_at} ms"
             return self._live_anew("node.stalled", reason, now)
@@ -453,8 +469,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     # views
 
     def _awaited(self, now: Milliseconds) -> tuple[str, ...]:
-        """Nodes whose Corosync came into the ring within initdead, and that have not been in the view since.
-        While this node starts also those that it has not met: a rack that gets its power back is not in step."""
+        """Return the nodes that may still be starting, for which quorum should wait.
+
+        These are nodes that entered the ring within initdead and have not joined the view. During startup they also
+        include all nodes not seen yet, because machines boot at different speeds after a power failure.
+        """
         # A quorate peer outside this view must not end the wait: this view would gain quorum and fence that peer.
         members = self.view.members if self.view is not None else ()
         if any(peer.quorate and peer.sender in members for peer in self._views.peers.values()):
@@ -480,8 +499,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return effects
 
     def _holds_back(self, now: Milliseconds) -> bool:
-        """A node that is about to leave services running lets nobody new in. Nodes that start together wait for each
-        other, since each view costs an election."""
+        """Return whether to postpone proposing a view.
+
+        A node that is about to leave resources running admits no new members. Nodes that start together wait for each
+        other, because every view triggers an election.
+        """
         views = self._views
         if self._is_closed and self.view is not None:
             return not views.names_only(self.view.members, views.nodes)

@@ -1,4 +1,7 @@
-"""What a view on Corosync is worth (pure core). `quorate` is votequorum's word; who may write is decided here."""
+"""The quorum of a view on Corosync (pure core).
+
+Votequorum decides whether the view is quorate. This module decides whether it may change the configuration.
+"""
 
 from heartbeat.corosync.events import QuorumSaid
 from heartbeat.corosync.messages import RingId
@@ -7,23 +10,27 @@ from heartbeat.messages import NO_QUORUM, Quorum, QuorumBasis
 
 
 class RingQuorum:
-    """Owns votequorum's last word, and what followed from it for one life's view."""
+    """Derives the current view's quorum from votequorum's latest notification."""
 
     def __init__(self) -> None:
         self.result = NO_QUORUM
         self._word: QuorumSaid | None = None
         self._refused: RingId | None = None
-        """The last ring that was without quorum, if only for a moment."""
+        """The last ring that lacked quorum, however briefly."""
         self._agreed: Agreed | None = None
         self._granted = False
-        """Votequorum's word for the view's ring."""
+        """Whether votequorum reports quorum for the view's ring."""
         self._unbroken = False
-        """The view comes of one that could write, and there was quorum ever since."""
+        """Whether the view follows one that allowed configuration changes, with no loss of quorum in between."""
         self._history_since = 0
         """The view since which no change can have been acknowledged without this node's partition."""
 
     def said(self, word: QuorumSaid) -> None:
-        """Its yes counts with the same ring alone. Its no for a later ring is true of the present view already."""
+        """Record a votequorum notification.
+
+        A gain of quorum applies only to the ring that it names. A loss of quorum in a later ring applies to the current
+        view immediately.
+        """
         self._word = word
         if not word.quorate:
             self._refused = word.ring
@@ -32,13 +39,13 @@ class RingQuorum:
             self._granted = word.quorate
 
     def knows(self, ring: RingId) -> bool:
-        """Whether votequorum has spoken for this ring."""
+        """Return whether the latest votequorum notification is for this ring."""
         return self._word is not None and self._word.ring == ring
 
     def installed(self, agreed: Agreed, departed: tuple[str, ...]) -> None:
-        """Another view. Where votequorum has not spoken for its ring it has no quorum.
+        """Record a new view. It has no quorum until votequorum reports quorum for its ring.
 
-        `departed`: the nodes that left or were lost since the last view, including those that have already returned.
+        `departed` lists the nodes that left or were lost since the last view, including any that have already returned.
         """
         if not self.result.config_writes or any(name in agreed.view.names for name in departed):
             self._history_since = agreed.view.number
@@ -47,17 +54,19 @@ class RingQuorum:
         self._unbroken = agreed.writes and self._refused != agreed.ring
 
     def left_view(self) -> None:
-        """This node is in no view."""
+        """Drop quorum because this node is no longer in a view."""
         self._agreed, self._granted, self.result = None, False, NO_QUORUM
 
     def judge(self, voters: tuple[str, ...], awaited: tuple[str, ...], *, device_decides: bool) -> Quorum:
-        """`awaited`: nodes that may be starting. Quorum that is gained meanwhile waits, or they would be fenced for
-        being a moment late.
+        """Compute and return the quorum of the current view.
 
-        A write needs a majority of the nodes, or a half that took over from a view that could write: each later
-        majority has a node of either. A quorum device or `last_man_standing` give quorum to fewer.
+        A gain of quorum is delayed while the `awaited` nodes may be starting, so that they are not fenced for being
+        slightly late.
 
-        `device_decides`: a quorum device arbitrates between rings, and this view covers its whole ring.
+        Configuration changes require a majority of the nodes, or exactly half if the previous view allowed changes.
+        Every later majority overlaps such a set. A quorum device or `last_man_standing` can give quorum to fewer nodes.
+
+        `device_decides` means that a quorum device arbitrates between rings and that this view covers its whole ring.
         """
         if self._agreed is None:
             return self.result

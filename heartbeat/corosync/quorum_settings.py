@@ -32,9 +32,9 @@ class QuorumSettings(Struct, frozen=True):
 
     nodes: tuple[ListedNode, ...]
     expected_votes: int
-    """Includes the votes of the quorum device."""
+    """The expected votes, including those of the quorum device."""
     two_node: bool
-    """Any one or two nodes have quorum. Corosync applies this even if the file lists more than two nodes."""
+    """Whether a partition of one or two nodes has quorum. Corosync applies this even if more nodes are listed."""
     wait_for_all: bool
     last_man_standing: bool
     tie_breaker: str
@@ -62,7 +62,7 @@ class QuorumSettings(Struct, frozen=True):
 
     @property
     def hazard(self) -> str:
-        """Why several partitions can have quorum although the cluster is not a `two_node` pair, or an empty string."""
+        """A warning if several partitions can have quorum in a cluster of more than two nodes, or an empty string."""
         if self.two_node and len(self.nodes) > 2:
             return f"quorum.two_node is set with {len(self.nodes)} nodes, so every partition has quorum (split brain)"
         return ""

@@ -1,6 +1,6 @@
-"""Corosync's own files on a running node: replaced on the cluster's order, and compared with what Corosync goes by.
+"""Replace corosync.conf and Corosync's key on a running node, and compare the files with the active configuration.
 
-All of it blocks, so it is for a thread beside the daemon's loop.
+These functions block, so the daemon calls them in a worker thread.
 """
 
 import hashlib
@@ -27,22 +27,22 @@ DIRECTORY, KEY = CONF.parent, CONF.with_name("authkey")
 PROGRAM = Path("/usr/sbin/corosync")
 _TEST_S = 30.0
 _LEAVES_S_MAX = 3600.0
-"""A node that is to go stops its services first."""
+"""How long to wait for a removed node to stop its resources and leave the ring."""
 _ONLY_TO_US = b"\nlogging {\nto_stderr: yes\nto_syslog: no\nto_logfile: no\n}\n"
-"""Else each test would say in Corosync's log that it has ended."""
+"""Logging settings that keep `corosync -t` from writing an exit message to Corosync's real log."""
 _LOOK_S = 0.2
 _NODES = "nodelist.node."
 _STARTUP_OPTIONS = VoteFlag.LAST_MAN_STANDING | VoteFlag.AUTO_TIE_BREAKER | VoteFlag.ALLOW_DOWNSCALE
 
 
 def read_conf(path: Path) -> str:
-    """No more than can be parsed. Raises OSError."""
+    """Read corosync.conf, up to just over the parser's size limit. Raises OSError."""
     with path.open("rb") as file:
         return decoded(file.read(BYTES_MAX + 1))
 
 
 def key_file(root: Section) -> Path:
-    """Where a configuration has its key."""
+    """Return the path of the key file that a Corosync configuration uses."""
     return Path(root.get("totem.keyfile", str(KEY)))
 
 
@@ -57,7 +57,7 @@ def objections(conf: bytes) -> list[str]:
 
 
 def _test_run(conf: bytes) -> list[str]:
-    """What `corosync -t` says against such a file on this machine; nothing where it takes it, or is not installed."""
+    """Return the errors that `corosync -t` finds in `conf`, or an empty list if Corosync is not installed."""
     with tempfile.NamedTemporaryFile(prefix="corosync.conf.") as file:
         file.write(conf + _ONLY_TO_US)
         file.flush()
@@ -76,7 +76,10 @@ def _test_run(conf: bytes) -> list[str]:
 
 
 def put(change: PutRingFiles, node: str, lock: KeyLock, *, trial: bool) -> tuple[str, ...]:
-    """Replace the files, or only see whether that can be done; returns why not. Corosync does not read them yet."""
+    """Replace corosync.conf and the key file, and return any errors.
+
+    With `trial`, only validate the change. Corosync is not reloaded yet.
+    """
     try:
         new = parse(decoded(change.conf))
         if mark_of(parse(read_conf(CONF))) not in (change.replaces, mark_of(new)):
@@ -86,7 +89,7 @@ def put(change: PutRingFiles, node: str, lock: KeyLock, *, trial: bool) -> tuple
             return ("the new key was not locked for this node",)
         key = None if box is None else lock.open(box)
         if change.leaving and change.leaving == within(_own_id):
-            return ()  # its Corosync needs a file that names it until the end
+            return ()  # the leaving node must stay listed in its own file until it stops
         if trial:
             return tuple(f"Corosync would not take the file: {line}" for line in objections(change.conf))
         if key is not None:
@@ -109,12 +112,15 @@ def _own_id() -> int:
 
 
 def _reload_without(leaving: int) -> None:
-    """Nobody else is left to order it. Sooner, the ring would stand still until it has given that node up."""
+    """Reload Corosync once the removed node has left the ring.
+
+    The requester may be gone by then. An earlier reload would stall the ring until the removed node timed out.
+    """
     until = time.monotonic() + _LEAVES_S_MAX
     with suppress(CorosyncError), Cmap() as cmap, Cfg() as cfg:
         while leaving in (ring := _ring(cmap)):
             if time.monotonic() > until:
-                return  # health tells of a file that is not in force
+                return  # the health check reports the unapplied file
             time.sleep(_LOOK_S)
         if cfg.local_node() == min(ring, default=0):
             cfg.reload()
@@ -126,7 +132,7 @@ def _ring(cmap: Cmap) -> list[int]:
 
 
 def ring_now() -> RingNow:
-    """What this node's files and its Corosync say at this moment."""
+    """Return the current state of the local Corosync and its configuration files."""
     try:
         root = parse(read_conf(CONF))
         trouble = _defects(root)
@@ -189,14 +195,14 @@ def _device(flags: VoteFlag) -> DeviceState:
 
 
 def not_in_force(root: Section, keys: Mapping[str, Value]) -> Iterator[str]:
-    """The paths of membership and votes that the running Corosync, whose `keys` these are, has otherwise."""
+    """Yield the membership and quorum settings that differ between the file and the running Corosync's `keys`."""
     said = {f"totem.{entry.key}": entry.value for section in root.below("totem") for entry in section.entries}
     said |= {path: value for path, value in root.paths() if path.startswith("quorum.")}
     for number, node in enumerate(root.below("nodelist.node")):
         said |= {f"{_NODES}{number}.{entry.key}": entry.value for entry in node.entries}
-    said.pop("totem.key", None)  # it is hidden there
+    said.pop("totem.key", None)  # Corosync does not expose the key
     differing = [path for path, value in said.items() if not _is_same(value, keys.get(path))]
-    # Of other values nobody can tell whether they were taken out, or are Corosync's own defaults.
+    # For other keys, a value removed from the file cannot be distinguished from a default.
     dropped = [key for key in keys if key not in said and (_is_id(key) or key.endswith(("_addr", ".two_node")))]
     yield from dict.fromkeys("nodelist" if path.startswith(_NODES) else path for path in (*differing, *dropped))
 

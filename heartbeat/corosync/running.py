@@ -1,4 +1,4 @@
-"""What the running Corosync goes by, read from its keys (cmap_keys(7)), and whether a node can live on it."""
+"""Read the running Corosync's configuration from cmap (cmap_keys(7)) and check that Pacekeeper can use it."""
 
 import re
 from collections.abc import Mapping
@@ -19,7 +19,7 @@ _LINK_KEY = re.compile(r"ring(\d)_addr")
 
 
 class RingUnusable(ValueError):
-    """Corosync's configuration is none for this node; the text says what to change."""
+    """This node cannot use Corosync's configuration. The message explains what to change."""
 
     def __init__(self, text: str, expected: str) -> None:
         super().__init__(f"{CONFIGURATION}: {text}; expected {expected}")
@@ -27,16 +27,16 @@ class RingUnusable(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Ring:
-    """All that the daemon needs of it."""
+    """The settings, node addresses and encryption state of the running Corosync."""
 
     settings: RingSettings
     addresses: Mapping[int, Mapping[int, str]]
-    """By node and link."""
+    """The addresses by node ID and link number."""
     is_encrypted: bool
 
 
 def ask_ring(name: str) -> Ring:
-    """As `read_ring`, with handles of its own and within a bound."""
+    """Connect to Corosync and read its active configuration, with a timeout."""
 
     def ask() -> Ring:
         with Cmap() as cmap, Cfg() as cfg:
@@ -46,7 +46,7 @@ def ask_ring(name: str) -> Ring:
 
 
 def read_ring(cmap: Cmap, cfg: Cfg, name: str) -> Ring:
-    """`name`: this node's. Raises RingUnusable, CorosyncError."""
+    """Read Corosync's active configuration for the local node `name`. Raises RingUnusable or CorosyncError."""
     keys: dict[str, Value] = {}
     for prefix in ("nodelist.", "totem.", "quorum.", "runtime.config.totem."):
         keys |= cmap.below(prefix)
@@ -55,7 +55,7 @@ def read_ring(cmap: Cmap, cfg: Cfg, name: str) -> Ring:
 
 
 def _addresses(keys: Mapping[str, Value], cfg: Cfg, local: int) -> dict[int, dict[int, str]]:
-    """For a host name, the one that Corosync uses. Only knet has more than one link."""
+    """Return the IP addresses by node and link, as Corosync resolved them. Only knet supports several links."""
     found: dict[int, dict[int, str]] = {}
     for entry in _entries(keys):
         node = int(entry["nodeid"])
@@ -72,7 +72,7 @@ def _addresses(keys: Mapping[str, Value], cfg: Cfg, local: int) -> dict[int, dic
 
 
 def links_to(cfg: Cfg, node: int) -> tuple[LinkState, ...]:
-    """None to a node that was taken out of the list in this instant. Raises NotRunning."""
+    """Return the links to a node, or an empty tuple if the node has just been removed. Raises NotRunning."""
     try:
         return cfg.links_to(node)
     except NotRunning:
@@ -82,7 +82,7 @@ def links_to(cfg: Cfg, node: int) -> tuple[LinkState, ...]:
 
 
 def settings_of(keys: Mapping[str, Value], local: int, name: str) -> RingSettings:
-    """`local`: this node's id. Raises RingUnusable."""
+    """Build the ring settings from cmap keys. `local` is this node's ID. Raises RingUnusable."""
     nodes = _usable_nodes(keys)
     own = next((node.name for node in nodes if node.id == local), None)
     if own != name:
@@ -112,7 +112,7 @@ def _quorum_section(keys: Mapping[str, Value]) -> Section:
 
 
 def check_file(root: Section, name: str) -> None:
-    """What can be known of the same before Corosync has read its file. Raises RingUnusable."""
+    """Check that corosync.conf enables votequorum and lists the node `name`. Raises RingUnusable."""
     keys: dict[str, Value] = {"quorum.provider": root.get("quorum.provider")}
     for place, node in enumerate(root.below("nodelist.node")):
         keys |= {f"nodelist.node.{place}.{entry.key}": entry.value for entry in node.entries}
@@ -139,7 +139,7 @@ def _usable_nodes(keys: Mapping[str, Value]) -> tuple[RingNode, ...]:
 
 
 def is_encrypted(keys: Mapping[str, Value]) -> bool:
-    """Source: crypto_cipher and secauth in corosync.conf(5)."""
+    """Return whether Corosync encrypts its traffic; see crypto_cipher and secauth in corosync.conf(5)."""
     cipher = keys.get("totem.crypto_cipher", "aes256" if keys.get("totem.secauth") == "on" else "none")
     return cipher != "none" and keys.get("totem.transport", "knet") == "knet"
 
@@ -153,7 +153,7 @@ def _entries(keys: Mapping[str, Value]) -> list[dict[str, Value]]:
 
 
 def _name(entry: Mapping[str, Value]) -> str:
-    """Without one, the host name of its first link is that, as for Pacemaker."""
+    """Return a node's name. Like Pacemaker, fall back to the host name of its first link."""
     address = str(entry.get("ring0_addr", ""))
     return str(entry.get("name", address if parsed(address) is None else ""))
 

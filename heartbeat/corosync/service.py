@@ -1,6 +1,6 @@
-"""Corosync's process on this machine: looked at before a start, started, and stopped. Source: corosync(8).
+"""Check, start and stop the local Corosync daemon; see corosync(8).
 
-Where systemd has a unit for it, that is used: one that somebody started by hand would end with his login.
+Its systemd unit is used if there is one, because a process started directly would end with the user's login session.
 """
 
 import contextlib
@@ -30,7 +30,7 @@ _LINES_TOLD = 5
 
 
 def is_running() -> bool:
-    """Raises CorosyncError where it is there and does not answer."""
+    """Return whether Corosync is running. Raises CorosyncError if it is running but does not respond."""
 
     def ask() -> None:
         with Cmap():
@@ -44,11 +44,11 @@ def is_running() -> bool:
 
 
 def obstacle(node: str) -> str:
-    """Why this node could not live on Corosync, as far as that is known without starting it; empty: nothing is."""
+    """Return the reason why this node cannot use Corosync, or an empty string. This does not start Corosync."""
     try:
         load_all()
         if os.geteuid() != 0:
-            return ""  # nobody else is told anything by it
+            return ""  # only root can query Corosync
         if is_running():
             ask_ring(node)
             return ""
@@ -66,9 +66,9 @@ def obstacle(node: str) -> str:
 
 
 def start_for(node: str) -> None:
-    """See to it that a Corosync runs on which this node can live; another one is not left running by this.
+    """Start Corosync if necessary and check that this node can use its configuration.
 
-    Raises CorosyncError, RingUnusable.
+    If the check fails and this call started Corosync, stop it again. Raises CorosyncError or RingUnusable.
     """
     was_running = is_running()
     if not was_running:
@@ -82,15 +82,15 @@ def start_for(node: str) -> None:
 
 
 def start() -> None:
-    """Returns when it answers. Raises CorosyncError."""
+    """Start Corosync and wait until it responds. Raises CorosyncError."""
     if by_systemd.has_unit(UNIT):
         if reason := by_systemd.order("start", UNIT):
             raise CorosyncError(f"Corosync does not start: {reason}")
         if not is_running():
             raise CorosyncError(f"Corosync does not run although it was started: 'systemctl status {UNIT}' says why")
         return
-    # In the background it would report success before it has opened anything. SIGPIPE stays ignored: for what it
-    # writes to standard error when nobody reads that any more.
+    # Use -f, because in the background Corosync reports success before it has opened anything. Keep SIGPIPE ignored,
+    # because Corosync still writes to standard error after this process closes the pipe.
     process = subprocess.Popen(
         [_program(), "-f"],
         env={"PATH": _PATH},
@@ -104,7 +104,7 @@ def start() -> None:
     assert process.stderr is not None
     with process.stderr as said:
         _await_answer(process, said.fileno())
-    process.returncode = 0  # it goes on without us: nobody is to wait for it
+    process.returncode = 0  # Corosync outlives this process, so Popen must not wait for it
 
 
 def _await_answer(process: subprocess.Popen[bytes], said: int) -> None:
@@ -113,7 +113,7 @@ def _await_answer(process: subprocess.Popen[bytes], said: int) -> None:
         has_ended = process.poll() is not None
         if select.select([said], [], [], _LOOK_S)[0] and (more := os.read(said, 65_536)):
             text = text[-65_536:] + more
-        elif is_running():  # whoever started one in the same instant did what was asked for
+        elif is_running():  # an instance started concurrently by another process also counts
             return
         elif has_ended:
             why = _trouble(text.decode(errors="replace"))
@@ -124,7 +124,7 @@ def _await_answer(process: subprocess.Popen[bytes], said: int) -> None:
 
 
 def stop() -> None:
-    """Have it leave the ring, and wait for its end. The node has to be stopped before. Raises CorosyncError."""
+    """Stop Corosync and wait for it to exit. Pacekeeper must be stopped first. Raises CorosyncError."""
     if by_systemd.look(UNIT).main_pid:
         if reason := by_systemd.order("stop", UNIT):
             raise CorosyncError(f"Corosync does not stop: {reason}")

@@ -14,14 +14,14 @@ TOKEN_MS_DEFAULT = 3000
 KEEPALIVES_IN_TOKEN = 4
 _COEFFICIENT_MS_DEFAULT = 650
 _STOP_MS = 5000
-"""The least time that services get to stop on a node that has lost the vote of the quorum device."""
+"""The minimum time allowed for stopping resources on a node that has lost the quorum device's vote."""
 
 
 class Timeouts(Struct, frozen=True):
     """Corosync's effective timeouts, and the timeouts that Pacekeeper derives from them."""
 
     token_ms: int
-    """Includes `token_coefficient` for each node beyond two."""
+    """The effective token timeout, including `token_coefficient` for each node beyond two."""
     consensus_ms: int
     device_ms: int = 0
     """How long a new ring may wait for the quorum device (`sync_timeout`). It delivers no message meanwhile."""
@@ -38,17 +38,17 @@ class Timeouts(Struct, frozen=True):
 
     @property
     def silence_ms(self) -> int:
-        """How long the loss of one node can keep the surviving nodes from hearing each other."""
+        """How long the loss of one node can interrupt communication between the surviving nodes."""
         return self.deadtime_ms + self.device_ms
 
     @property
     def watchdog_ms(self) -> int:
-        """The watchdog timeout with which the surviving nodes outlast that silence."""
+        """A watchdog timeout that is long enough for the surviving nodes not to reset when another node is lost."""
         return watchdog_timeout_ms(self.silence_ms)
 
     @property
     def stop_grace_ms(self) -> int:
-        """The least `stop-grace`: the loser of a partition may get the device's decision later than the winner."""
+        """The minimum `stop-grace`. The losing partition may get the quorum device's decision later than the winner."""
         return self.device_ms + _STOP_MS if self.device_ms else 0
 
     def stall_ms(self, *, is_new_ring: bool) -> int:
@@ -95,7 +95,7 @@ def with_token(text: str, token_ms: int) -> str:
 
 
 def with_scaled_consensus(before: str, after: str) -> str:
-    """Return the file `after`, in which an explicit consensus keeps its ratio to the token timeout. Raises BadConf."""
+    """Return the new file with any explicit consensus timeout scaled by the change in token timeout. Raises BadConf."""
     root = parse(after)
     if not number(root, "totem.consensus", 0):
         return after

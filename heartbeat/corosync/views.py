@@ -1,7 +1,7 @@
-"""The stage that makes views of a closed process group (pure core), for one life: one stay in the group.
+"""The pure core that derives agreed views from a Corosync process group, for one incarnation of a node.
 
-After each change every member proposes one number, with the ring and the nodes that it sees. Equal proposals of all
-those nodes are a view. docs/design/corosync.md has the rules, and why they are safe.
+After each change, every member proposes a view number together with the ring and nodes that it sees. Identical
+proposals from all those nodes form a view. docs/design/corosync.md gives the rules and the safety argument.
 """
 
 from collections.abc import Collection
@@ -15,8 +15,10 @@ from heartbeat.messages import Member, View
 from ipc.units import Milliseconds
 
 SILENT_TURNS = 2 * KEEPALIVES_IN_TOKEN
-"""Who says nothing while so many of our own standings go round is silent. That is twice the pause after which it begins
-a new life by itself, and it does not pass while the ring delivers nothing."""
+"""A peer is unresponsive once this many of this node's status messages were delivered without one from the peer.
+
+That is twice the pause after which the peer rejoins by itself. The count does not advance while the ring stalls.
+"""
 
 
 class Agreed(msgspec.Struct, frozen=True):
@@ -26,11 +28,11 @@ class Agreed(msgspec.Struct, frozen=True):
     ring: RingId
     nodes: tuple[int, ...]
     writes: bool
-    """A member comes from a view in which the configuration could be written."""
+    """Whether any member's previous view allowed configuration changes."""
 
 
 class Succession(msgspec.Struct, frozen=True):
-    """What became of the members of the view before."""
+    """The members of the previous view that left cleanly or were lost."""
 
     left: tuple[str, ...]
     lost: tuple[str, ...]
@@ -38,27 +40,27 @@ class Succession(msgspec.Struct, frozen=True):
 
 
 class GroupViews:
-    """Owns who is in the group, what each said last, this node's proposal and the installed view."""
+    """Tracks the process group's members, their latest status messages, this node's proposal and the installed view."""
 
     def __init__(self, me: Member, node: int, voted: int) -> None:
-        """`voted`: no number up to this one may be proposed."""
+        """Only view numbers greater than `voted` may be proposed."""
         self._me = me
         self._node = node
         self._voted = voted
         self.ring: RingId | None = None
         self.ring_nodes: tuple[int, ...] = ()
         self.nodes: tuple[int, ...] = ()
-        """Who should be in the view. The group may keep a member that the ring has lost."""
+        """The nodes that belong in the view: those in both the ring and the group. The group can have stale entries."""
         self._turns: dict[Process, int] = {}
-        """The group's members, with the turns that went by since each took part."""
+        """For each group member, the number of rounds since it last participated."""
         self._ignored: set[Process] = set()
-        """Those of them that were declared silent, or have said goodbye."""
+        """The group members that were declared unresponsive or have announced that they are leaving."""
         self._said: dict[Process, Standing] = {}
         self._goodbyes: set[Member] = set()
         self._gone_at: dict[Member, Milliseconds] = {}
         self.proposal: Proposal | None = None
         self._is_void = False
-        """The proposal's view must not go on."""
+        """Whether the view of the current proposal must be replaced."""
         self.view: View | None = None
         self._since: dict[Member, int] = {}
 
@@ -70,22 +72,22 @@ class GroupViews:
 
     @property
     def peers(self) -> dict[int, Standing]:
-        """What the newest life on each other node said last."""
+        """The latest status message from the newest incarnation of each other node."""
         by_age = sorted(self._said.items(), key=lambda said: said[1].sender.generation)
         return {process.node: standing for process, standing in by_age if process.node != self._node}
 
     @property
     def ignored(self) -> tuple[Process, ...]:
-        """The members that nobody listens to."""
+        """The group members whose messages are ignored."""
         return tuple(sorted(self._ignored))
 
     def life_of(self, process: Process) -> Member | None:
-        """Who this process is; None: it has not said so, or is not listened to."""
+        """Return a process's incarnation, or None if it has sent no status message or is ignored."""
         standing = self._said.get(process)
         return None if standing is None else standing.sender
 
     def ring_changed(self, ring: RingId, nodes: tuple[int, ...], now: Milliseconds) -> None:
-        """Corosync has another membership."""
+        """Record a new Corosync ring."""
         self.ring, self.ring_nodes = ring, tuple(sorted(nodes))
         self._count_nodes()
         for process, standing in self._said.items():
@@ -93,7 +95,10 @@ class GroupViews:
                 self._gone(standing.sender, now)
 
     def group_changed(self, members: tuple[Process, ...], left: tuple[Departure, ...], now: Milliseconds) -> bool:
-        """Returns whether somebody has come. One that is in both lists has left and come again."""
+        """Record a group change and return whether any process joined.
+
+        A process in both lists has left and rejoined.
+        """
         for process in sorted({each.process for each in left} | (self._turns.keys() - set(members))):
             self.ignore(process, now)
             self._ignored.discard(process)
@@ -104,43 +109,46 @@ class GroupViews:
         return bool(come)
 
     def listens_to(self, process: Process) -> bool:
-        """Whether what this process says counts."""
+        """Return whether the process is a group member whose messages are accepted."""
         return process in self._turns and process not in self._ignored
 
     def ignore(self, process: Process, now: Milliseconds) -> None:
-        """It takes no part until it has left the group."""
+        """Ignore a process until it has left the group."""
         if process in self._turns:
             self._ignored.add(process)
             self._count_nodes()
         if (standing := self._said.pop(process, None)) is not None:
             self._gone(standing.sender, now)
             if standing.sender in self._since and process.node in self.nodes:
-                self.renew()  # a ghost stands for its node
+                self.renew()  # a stale group entry keeps its node in `nodes`
 
     def ignores(self, process: Process) -> bool:
-        """Whether it is in the group, and what it says does not count."""
+        """Return whether the process is a group member whose messages are ignored."""
         return process in self._ignored
 
     def said_goodbye(self, process: Process, life: Member, now: Milliseconds) -> None:
-        """Nothing runs there."""
+        """Record that a member is leaving cleanly and runs no resources."""
         if life in self._since:
             self._goodbyes.add(life)
         self.ignore(process, now)
 
     def heard(self, process: Process, standing: Standing) -> None:
-        """A standing, also our own."""
+        """Record a status message, which may be this node's own."""
         self._said[process] = standing
         self.took_part(process)
 
     def took_part(self, process: Process, *, is_busy: bool = False) -> None:
-        """It said something. That is not enough of one that owes a proposal, unless that waits behind much else."""
+        """Reset a process's silence counter after it sent a message.
+
+        A process that owes a proposal is not credited, unless it is still sending a fragmented message (`is_busy`).
+        """
         standing = self._said.get(process)
         theirs = standing.proposal.number if standing is not None and standing.proposal is not None else 0
         if is_busy or self.proposal is None or theirs >= self.proposal.number:
             self._turns[process] = 0
 
     def turn(self) -> tuple[Process, ...]:
-        """A keepalive has passed and our standing has gone round. Returns who is silent by now."""
+        """Count one completed status round and return the processes that are now unresponsive."""
         for process in self._turns:
             self._turns[process] += 1
         return tuple(
@@ -162,20 +170,26 @@ class GroupViews:
 
     @property
     def proposed(self) -> int:
-        """The number of the only view that may still be installed without another proposal; 0: none."""
+        """The view number of this node's current proposal, or 0.
+
+        No other view can be installed without a new proposal.
+        """
         return 0 if self.proposal is None else self.proposal.number
 
     def names_only(self, lives: Collection[Member], nodes: tuple[int, ...]) -> bool:
-        """Whether no other life than these is on one of these nodes."""
+        """Return whether the current incarnation of every node in `nodes` is one of `lives`."""
         there = {node: standing.sender for node, standing in self.peers.items()} | {self._node: self._me}
         return all(there.get(node) in lives for node in nodes)
 
     def renew(self) -> None:
-        """The view can't keep its promises: another one is needed, be it with the same members."""
+        """Require a new view, even with the same members, because the current one can no longer meet its guarantees."""
         self._is_void = True
 
     def number_due(self) -> int | None:
-        """The number that has to be proposed now: the highest that anybody has, or after a change the next one."""
+        """Return the view number to propose now, or None.
+
+        This is a peer's higher number if there is one, or the next number after a membership change.
+        """
         nodes = self.nodes
         if self.ring is None or self._node not in nodes:
             return None
@@ -187,7 +201,7 @@ class GroupViews:
         return last + 1 if mine is None or self._is_void or (mine.ring, mine.nodes) != (self.ring, nodes) else None
 
     def propose(self, number: int, *, writes: bool) -> None:
-        """This number is due, and on disk. No view below it is installed from now on."""
+        """Propose a view number that is already stored on disk. No view with a lower number is installed afterwards."""
         assert self.ring is not None
         companions = tuple(Companion(member, since) for member, since in self._since.items())
         origin = 0 if self.view is None else self.view.number
@@ -195,7 +209,7 @@ class GroupViews:
         self._is_void = False
 
     def agreed(self) -> Agreed | None:
-        """The view that waits to be installed."""
+        """Return the view that all its members have proposed and that is not yet installed, or None."""
         mine = self.proposal
         if mine is None or self.is_settled or self.number_due() is not None:
             return None
@@ -216,7 +230,10 @@ class GroupViews:
         }
 
     def install(self, view: View, now: Milliseconds) -> Succession:
-        """The agreed view holds. Who was in a view without this node in between is lost, and joins again."""
+        """Install an agreed view and return the departures.
+
+        A member that was meanwhile in a view without this node is reported as lost, and joins again.
+        """
         assert self.proposal is not None
         said = self._proposed(self.proposal)
         stayed = {life: since for life, since in self._since.items() if life in said and self._stayed(said[life])}
@@ -234,7 +251,7 @@ class GroupViews:
         return succession
 
     def _stayed(self, theirs: Proposal) -> bool:
-        """It has installed no view after ours, or only such that named us, which we had no time to install."""
+        """Return whether every view that the peer installed after this node's current view included this node."""
         assert self.view is not None
         number = self.view.number
         return theirs.origin <= number or any(

@@ -1,1 +1,1 @@
-"""Authentication and encryption with the cluster's secret: of datagrams, of streams, of new keys on their way."""
+"""Authentication and encryption of datagrams and streams, and the secure distribution of new keys."""

@@ -1,8 +1,8 @@
-"""Sealed datagrams with protection against replay: who sent it, in which life, as which one of that life.
+"""Authenticated datagrams with replay protection.
 
-Layout: `PK`, version 1, key number, length of the name, name, generation (8), salt (16), sequence (8), sealed payload.
-The salt is random for each life, so that even a node that lost its disk, and with it the memory of its generations,
-never uses a key and nonce of AES-GCM a second time.
+The layout is `PK`, version 1, key number, name length, sender name, generation (8 bytes), salt (16 bytes), sequence
+number (8 bytes) and the protected payload. Each incarnation has a random salt. A node that loses its disk may repeat a
+generation, but it never reuses an AES-GCM key and nonce.
 """
 
 import struct
@@ -16,13 +16,13 @@ from heartbeat.messages import Member
 DATAGRAM_BYTES_MAX = 60_000
 SALT_BYTES = 16
 WINDOW = 1024
-"""How far behind the newest sequence a datagram may come (links differ in delay) and still be told from a replay."""
+"""The size of the replay window. Datagrams can arrive out of order because links have different delays."""
 
 SENDERS_MAX = 512
-"""So many names are remembered; only nodes that know the secret can add one."""
+"""The maximum number of senders tracked. Only authenticated nodes can add an entry."""
 
 _LAST_SEQUENCES = 1 << 48
-"""From here on sequences belong to last words. A life with a million datagrams a second comes here in 9 years."""
+"""The first sequence number reserved for crash announcements. A million datagrams per second reach it in 9 years."""
 
 _MAGIC = b"PK\x01"
 _PREFIX = struct.Struct(">3sBB")
@@ -30,14 +30,14 @@ _LIFE = struct.Struct(">Q16sQ")
 
 
 class DatagramRefused(ValueError):
-    """The datagram is not accepted: malformed, not authenticated, or seen before."""
+    """A datagram was rejected because it is malformed, unauthenticated or replayed."""
 
 
 class DatagramSealer:
-    """Seals what one life of this node sends."""
+    """Creates the authenticated datagrams of one incarnation of this node."""
 
     def __init__(self, keys: AuthKeys, me: Member, salt: bytes) -> None:
-        """`salt` is SALT_BYTES of randomness that no other life uses."""
+        """`salt` is SALT_BYTES of random data, unique to this incarnation."""
         assert len(salt) == SALT_BYTES
         self._me = me
         self._salt = salt
@@ -46,21 +46,21 @@ class DatagramSealer:
         self.use(keys.active)
 
     def use(self, key: Key) -> None:
-        """Seal with this key from now on. The sequences go on, for one key may come back."""
+        """Switch to another key. Sequence numbers continue, because an earlier key may be used again."""
         name = self._me.name.encode()
         self._prefix = _PREFIX.pack(_MAGIC, key.number, len(name)) + name
         self._seal = derive_seal(key, _context(self._me, self._salt))
 
     def seal(self, payload: bytes) -> bytes:
-        """The datagram that carries this payload, with the next sequence."""
+        """Return an authenticated datagram with the payload and the next sequence number."""
         self._sequence += 1
         assert self._sequence < _LAST_SEQUENCES, "no sequence is used twice under one key"
         return self._seal_as(self._sequence, payload)
 
     def seal_last(self, payloads: Iterable[bytes]) -> tuple[bytes, ...]:
-        """Datagrams to be sent, in this order, when this life has ended. Later ones replace those sealed before.
+        """Return datagrams to send, in order, after this daemon has crashed. They supersede those of earlier calls.
 
-        Their sequences are above all that the life uses: whoever sends them needs no key, and repeats no nonce.
+        Their sequence numbers are above any that the daemon uses, so the sender needs no key and never repeats a nonce.
         """
         sealed = tuple(
             self._seal_as(sequence, payload) for sequence, payload in enumerate(payloads, self._last_sequence)
@@ -75,30 +75,30 @@ class DatagramSealer:
 
 @dataclass(frozen=True, slots=True)
 class OpenedDatagram:
-    """An authenticated datagram that is new on its link."""
+    """An authenticated datagram that has not been received on its link before."""
 
     sender: Member
     payload: bytes
     repeated: bool
-    """It came on another link before: it shows that this link works, and says nothing new."""
+    """Whether another link delivered the datagram first. The copy then only shows that this link works."""
 
 
 class DatagramOpener:
-    """Opens what other nodes sealed. What it refuses changes nothing in it."""
+    """Verifies datagrams from other nodes. A rejected datagram does not change its state."""
 
     def __init__(self, keys: AuthKeys) -> None:
         self._keys = keys
         self._senders: dict[str, _Sender] = {}
 
     def take(self, keys: AuthKeys) -> None:
-        """Open with these keys from now on. What was seen before stays seen."""
+        """Switch to new keys, keeping the replay windows."""
         for sender in self._senders.values():
             if self._keys.keys.get(sender.number) != keys.keys.get(sender.number):
-                sender.number = 0  # no key has it: the next datagram is looked at as the first under another key
+                sender.number = 0  # an invalid key number, so the next datagram derives the key again
         self._keys = keys
 
     def open(self, data: bytes, link: str) -> OpenedDatagram:
-        """Check one datagram that came on this link. Raises DatagramRefused with the reason."""
+        """Verify and decode a datagram received on `link`. Raises DatagramRefused."""
         number, member, salt, sequence, header = _parse(data)
         key = self._keys.keys.get(number)
         if key is None:
@@ -119,11 +119,11 @@ class DatagramOpener:
         return OpenedDatagram(member, payload, repeated=not same.overall.take(sequence))
 
     def _admit(self, known: "_Sender | None", member: Member, salt: bytes, number: int, seal: Seal) -> "_Sender":
-        """An authenticated first datagram of a life, or the first under another key of the same life."""
+        """Register a sender after the first authenticated datagram of an incarnation, or the first with a new key."""
         if known is not None and member == known.member and salt != known.salt:
             raise DatagramRefused(f"of another life of {member.name} with the same generation")
         if known is not None and member == known.member:
-            known.number, known.seal = number, seal  # authkeys changed there; the sequence goes on
+            known.number, known.seal = number, seal  # the sender switched keys; its sequence numbers continue
             return known
         if known is None and len(self._senders) >= SENDERS_MAX:
             raise DatagramRefused("too many senders")
@@ -133,7 +133,7 @@ class DatagramOpener:
 
 
 class _Sender:
-    """What is known of the newest life of one name."""
+    """The key and replay windows of a node's newest incarnation."""
 
     def __init__(self, member: Member, salt: bytes, number: int, seal: Seal) -> None:
         self.member = member
@@ -153,15 +153,15 @@ class _Sender:
 
 
 class ReplayWindow:
-    """Takes each number once; numbers more than WINDOW behind the newest are not taken."""
+    """Accepts each sequence number once, and rejects numbers that are WINDOW or more behind the newest."""
 
     def __init__(self) -> None:
         self._newest = 0
         self._seen = 0
-        """Bit i: `newest - i` was taken."""
+        """A bit mask in which bit i is set if `newest - i` was accepted."""
 
     def take(self, sequence: int) -> bool:
-        """Whether this number is new; then it is not new any more."""
+        """Return whether the sequence number is new, and mark it as seen."""
         ahead = sequence - self._newest
         if ahead > 0:
             self._seen = 1 if ahead >= WINDOW else ((self._seen << ahead) | 1) & ((1 << WINDOW) - 1)

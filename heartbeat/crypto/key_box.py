@@ -1,7 +1,7 @@
-"""Keys on their way to a node: locked so that this node alone can open them.
+"""Encrypt a new cluster key so that only the receiving node can read it.
 
-What nodes tell each other is protected by the present key. One that is replaced may be known to somebody who listens,
-and must not give the next one away: so each node has a lock of its own (X25519), made at its start, and never on disk.
+An eavesdropper may know the key that is being replaced, so that key cannot protect its successor. Each daemon therefore
+generates an X25519 key pair at startup, which is never written to disk.
 """
 
 import os
@@ -18,20 +18,20 @@ from heartbeat.file_changes import Keys, KeyShown
 _PUBLIC_BYTES = 32
 _MARK_BYTES = 8
 _NONCE = bytes(12)
-"""Each box has a key of its own, which seals once."""
+"""A constant nonce is safe because each derived key encrypts only one message."""
 
 
 class BadBox(ValueError):
-    """A box was not made for this node's lock."""
+    """An encrypted key cannot be decrypted with this daemon's private key."""
 
 
 def new_secret() -> bytes:
-    """A random key, as one word of authkeys."""
+    """Return a random secret in the form that authkeys uses."""
     return os.urandom(32).hex().encode()
 
 
 def close_box(secret: bytes, lock: bytes) -> bytes:
-    """Lock a secret for the node that showed this lock. Raises ValueError for what is no lock."""
+    """Encrypt a secret for the node with the public key `lock`. Raises ValueError if the public key is invalid."""
     own = X25519PrivateKey.generate()
     public = own.public_key().public_bytes_raw()
     shared = own.exchange(X25519PublicKey.from_public_bytes(lock))
@@ -39,14 +39,14 @@ def close_box(secret: bytes, lock: bytes) -> bytes:
 
 
 class KeyLock:
-    """This node's lock."""
+    """The X25519 key pair with which this daemon receives new cluster keys."""
 
     def __init__(self) -> None:
         self._private = X25519PrivateKey.generate()
         self._public = self._private.public_key().public_bytes_raw()
 
     def open(self, box: bytes) -> bytes:
-        """The secret in a box. Raises BadBox."""
+        """Decrypt a secret that was encrypted for this daemon. Raises BadBox."""
         public, sealed = box[:_PUBLIC_BYTES], box[_PUBLIC_BYTES:]
         try:
             shared = self._private.exchange(X25519PublicKey.from_public_bytes(public))
@@ -55,7 +55,7 @@ class KeyLock:
             raise BadBox("the key was locked for another start of this node") from None
 
     def show(self, keys: AuthKeys) -> Keys:
-        """What others may know of this node's keys."""
+        """Return the fingerprints of this node's cluster keys, and its public key."""
         shown = tuple(KeyShown(key.number, key.method, _mark(key)) for key in keys.keys.values())
         return Keys(keys.active.number, shown, self._public)
 

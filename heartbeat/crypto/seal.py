@@ -1,11 +1,11 @@
-"""Seals: what proves that bytes come from a node that knows the cluster's secret, unchanged.
+"""Message authentication and encryption with the cluster's shared secret.
 
-The only module that touches `cryptography`. A seal belongs to one direction and one purpose: its key is derived from
-the secret of authkeys and a context, so that bytes sealed for one purpose never open for another.
+To seal a payload is to authenticate it and, depending on the method, encrypt it. Each direction and purpose has its own
+key, derived from the secret and a context string, so data sealed for one purpose is rejected for any other.
 
-- sha1, md5, sha256: HMAC with that digest; the payload stays readable
-- aes256-gcm: encrypted and authenticated; the sequence is the nonce, so it must never repeat under one context
-- crc: CRC-32, which finds damage and nothing else
+- sha1, md5, sha256: HMAC with that digest. The payload is not encrypted.
+- aes256-gcm: authenticated encryption. The sequence number is the nonce and must never repeat within a context.
+- crc: CRC-32, which detects only accidental corruption.
 """
 
 import struct
@@ -25,23 +25,23 @@ _CRC = struct.Struct(">I")
 
 
 class BadSeal(ValueError):
-    """The bytes are not what a node with this key sealed in this place."""
+    """A message failed authentication."""
 
 
 class Seal(Protocol):
-    """Seals and opens payloads of one direction."""
+    """Authenticates, and optionally encrypts, the payloads sent in one direction."""
 
     def seal(self, sequence: int, header: bytes, payload: bytes) -> bytes:
-        """Return the payload sealed together with its place in the sequence and a header that travels apart."""
+        """Return the protected payload. The sequence number and header are authenticated but not included."""
         ...
 
     def open(self, sequence: int, header: bytes, sealed: bytes) -> bytes:
-        """Return the payload. Raises BadSeal."""
+        """Verify a protected payload and return the plaintext. Raises BadSeal."""
         ...
 
 
 def derive_seal(key: Key, context: bytes) -> Seal:
-    """The seal of this key for one purpose and direction, which `context` names in full."""
+    """Derive an authenticator from a cluster key. `context` must uniquely identify the purpose and direction."""
     if key.method == "crc":
         return _CrcSeal(context)
     derived = HKDF(hashes.SHA256(), 32, salt=None, info=b"pacekeeper " + key.method.encode() + b" " + context)
@@ -58,7 +58,7 @@ def derive_seal(key: Key, context: bytes) -> Seal:
 
 
 class _MacSeal:
-    """Payload, then its HMAC."""
+    """Authenticates a payload by appending an HMAC."""
 
     def __init__(self, empty: HMAC, size: int) -> None:
         self._empty = empty
@@ -85,7 +85,7 @@ class _MacSeal:
 
 
 class _GcmSeal:
-    """AES-256-GCM; the nonce is the sequence."""
+    """Encrypts and authenticates a payload with AES-256-GCM, using the sequence number as the nonce."""
 
     def __init__(self, material: bytes) -> None:
         self._cipher = AESGCM(material)
@@ -101,7 +101,7 @@ class _GcmSeal:
 
 
 class _CrcSeal:
-    """Payload, then a CRC-32 that anybody can compute."""
+    """Appends a CRC-32 to a payload. This provides no authentication."""
 
     def __init__(self, context: bytes) -> None:
         self._start = zlib.crc32(context)

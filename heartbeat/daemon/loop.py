@@ -1,4 +1,4 @@
-"""The daemon of `engine heartbeat`: turns datagrams into events, and sends those that the core asks for."""
+"""The I/O shell of the native cluster stack, which converts datagrams into events and sends the core's packets."""
 
 import os
 from typing import assert_never
@@ -46,7 +46,7 @@ from ipc.units import Milliseconds
 
 
 class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
-    """One node's messaging layer at work, on the links of ha.cf."""
+    """The daemon of the native cluster stack, which communicates over the links in ha.cf."""
 
     PAUSE_ADVICE = "'crm cluster timing' says which deadtime is safe"
 
@@ -59,7 +59,7 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
         log: Log,
         command_of: CommandOf = module_command,
     ) -> None:
-        """`command_of`: how a child is run, by its name."""
+        """`command_of` maps the name of a child process to its command line."""
         message_max = limits_of(os.environ).message
         self._packets = PacketReader()
         self._watch = LinkWatch(config.deadtime, self._datagram, log.note, self._links_renewed)
@@ -103,7 +103,7 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
 
     def _take(self, ready: Ready, take: TakeFiles) -> None:
         timing = None if ready.config.timing() == self._config.timing() else ready.config.timing()
-        self._notice_pause()  # by the times that held until now
+        self._notice_pause()  # using the old timeouts
         self._config = ready.config
         if timing is not None:
             self._watch.silent_after = ready.config.deadtime
@@ -128,7 +128,7 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
         return Pings(
             config.ping,
             config.deadtime + EVERY_MS_MAX,
-            # Several questions have to fit into half of deadtime.
+            # Several pings must fit into half of deadtime.
             min(EVERY_MS_MAX, max(config.keepalive, config.deadtime // 8)),
             log.note,
             lambda asked_at: self.give(AddressAnswered(asked_at)),
@@ -139,7 +139,7 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
 
     @property
     def _pause_ms(self) -> int:
-        """The last heartbeat may have gone out a whole keepalive before it began, and deadtime counts from there."""
+        """The longest tolerable pause. Peers count deadtime from the last heartbeat, up to one keepalive earlier."""
         return max(self._config.deadtime - self._config.keepalive, self._config.deadtime // 2)
 
     @property
@@ -163,7 +163,7 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
 
     def _before_timer(self, name: str) -> None:
         if name.startswith(DETECTOR_TIMERS) and self._node.would_lose(name, boot_clock()):
-            self._watch.catch_up()  # nobody is lost whose heartbeat is here
+            self._watch.catch_up()  # a peer's heartbeat may be waiting in the socket
 
     def _tell_will(self, now: Milliseconds) -> None:
         self._will.keep(self._place.name, self._watch.links, now, understood=self._node.last_words_understood)
@@ -182,7 +182,7 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
         try:
             opened = self._keys.open(data, link.name)
             if opened.sender == self._me:
-                return  # our own, as multicast and broadcast bring it back
+                return  # this node's own multicast or broadcast packet
             packet = self._packets.read(opened.sender.name, opened.payload)
             if packet.sender != opened.sender:
                 raise DatagramRefused(f"{opened.sender.name} speaks for {packet.sender.name}")
@@ -204,7 +204,7 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
         if isinstance(packet, Heartbeat):
             self._watch.knows_ipv6[opened.sender.name] = packet.understands >= UNDERSTANDS_IPV6
         now = boot_clock()
-        if not isinstance(packet, LastWord):  # who says that speaks for a node that does not listen any more
+        if not isinstance(packet, LastWord):  # a crash announcement does not show that the peer is alive
             hears_me = self._me in packet.hears if link.directed and isinstance(packet, Heartbeat) else None
             self._watch.heard(link, opened.sender.name, source[0], now, hears_me=hears_me)
             self._streams.heard(link, opened.sender, now)

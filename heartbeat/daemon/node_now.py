@@ -1,4 +1,4 @@
-"""How this node sees the others at this moment, for a comparison of all nodes."""
+"""Collect this node's link, clock and disk state, which the health check compares across nodes."""
 
 import os
 import time
@@ -21,7 +21,7 @@ def node_now(
     refused: tuple[RefusedSender, ...],
     deaths: tuple[Death, ...],
 ) -> NodeNow:
-    """Look at the clock and the disk. `links`: each with whether it is of IPv6."""
+    """Return a snapshot of the node's state, including its clock and disk. `links` holds (link, is IPv6) pairs."""
     links = tuple(links)
     ipv4, ipv6 = (tuple(link for link, is_ipv6 in links if is_ipv6 == wanted) for wanted in (False, True))
     clock_ms = time.time_ns() // 1_000_000
@@ -29,7 +29,7 @@ def node_now(
 
 
 def links_now(config: HaConfig, links: Iterable[UdpLink], streams: StreamHub) -> Iterator[tuple[LinkNow, bool]]:
-    """Look at the links of ha.cf and the connections beside them."""
+    """Yield the state of each configured link and its TCP streams, and whether the link uses IPv6."""
     since = Milliseconds(boot_clock() - config.deadtime)
     for link in links:
         if not link.retired:
@@ -38,15 +38,15 @@ def links_now(config: HaConfig, links: Iterable[UdpLink], streams: StreamHub) ->
             yield LinkNow(link.name, link.local, heard, connected, named, link.narrow_paths()), link.plan.is_ipv6
 
 
-# Whether what a node has to remember still fits on its disk.
+# disk space
 
 
 ROOM_MIN = 1024 * 1024
-"""With less, a configuration or a log may not fit any more."""
+"""The minimum free space in bytes. With less, writing the configuration or a log may fail."""
 
 
 def disk_trouble(directory: Path) -> str:
-    """Why nothing more can be kept in a directory; empty where there is room."""
+    """Return the reason why a directory cannot store more data, or an empty string."""
     try:
         disk = os.statvfs(directory)
     except OSError as error:

@@ -1,4 +1,4 @@
-"""The daemon of `engine corosync`: turns what Corosync's handles say into events, and speaks in its group."""
+"""The I/O shell for Corosync, which converts Corosync callbacks into events and sends to the process group."""
 
 import asyncio
 import os
@@ -46,7 +46,7 @@ from ipc.note import Note
 from ipc.units import Milliseconds
 
 WAITING_MESSAGES_MAX = 4
-"""So many times the largest message may wait for Corosync to take it."""
+"""The limit of the send queue, as a multiple of the maximum message size."""
 CLOSE_S_MAX = 1.0
 
 GroupEffect = JoinGroup | LeaveGroup | Multicast
@@ -56,7 +56,7 @@ _decode = msgpack_decoder(GroupMessage)
 
 
 class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
-    """One node's messaging layer at work, above the Corosync that runs beside it."""
+    """The heartbeat daemon of a node that uses Corosync as its cluster stack."""
 
     PAUSE_ADVICE = "a longer token in corosync.conf allows for more"
 
@@ -70,7 +70,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         log: Log,
         command_of: CommandOf = module_command,
     ) -> None:
-        """`ring`: as Corosync has it now. `command_of`: how a child is run, by its name."""
+        """`ring` is Corosync's active configuration. `command_of` maps a child's name to its command line."""
         message_max = limits_of(os.environ).message
         self._file = config
         self._ring = ring
@@ -81,12 +81,12 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         self._hears: tuple[Member, ...] = ()
         self._other_engine = OtherEnginePort(self._datagram)
         self._group: GroupHandle | None = None
-        """The stay in the group, or the one that was the last."""
+        """The current or most recent handle of the main process group."""
         self._is_in_group = False
         self._handles: list[GroupHandle | QuorumHandle | RingHandle] = []
-        """The others."""
+        """The handles for quorum, configuration and crash announcements."""
         self._answered_at: Milliseconds | None = None
-        """When Corosync was last seen to run; None: the core knows that this is long ago."""
+        """The time of Corosync's last response, or None if there is no silence left to report to the core."""
 
     def _owner(self) -> Owner:
         return Owner(asyncio.get_running_loop(), self._priority, lambda reason: self.give(CorosyncEnded(reason)))
@@ -122,12 +122,12 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         return self._ring.settings.token_ms
 
     def _notice_pause(self) -> None:
-        """A Corosync that stood still delivers what came before the others went on without it."""
+        """Detect a pause of this process or of Corosync. After a pause, Corosync delivers outdated events."""
         super()._notice_pause()
         if self._answered_at is None:
             return
         silence = self._alive_at - self._answered_at
-        if silence > self._pause_ms + self._config.keepalive:  # it is asked every keepalive
+        if silence > self._pause_ms + self._config.keepalive:  # Corosync is polled once per keepalive
             self._answered_at = None
             self._handle(CorosyncPaused(silence))
 
@@ -173,7 +173,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         except (DatagramRefused, msgspec.MsgspecError) as error:
             self._refuse(speaker, str(error))
             return
-        # The next word may have to wait while a ring is formed.
+        # The next announcement may be delayed while a ring forms.
         holds_ms = word.holds_ms and word.holds_ms + self._config.deadtime
         self.give(LastWordHeard(msgspec.structs.replace(word, holds_ms=holds_ms)))
 
@@ -182,7 +182,10 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         self._count_refusal(with_port(address, 0), reason)
 
     def _datagram(self, data: bytes, source: tuple[str, int]) -> bytes | None:
-        """The answer to a heartbeat of the other engine. What has not this cluster's key is another one's."""
+        """Return the reply to a heartbeat from a node on the native stack.
+
+        Ignore packets without this cluster's key.
+        """
         try:
             beat = from_msgpack(self._keys.open(data, "heartbeat").payload, Heartbeat)
         except (DatagramRefused, msgspec.MsgspecError):
@@ -201,8 +204,8 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
             return
         if ring == self._ring:
             return
-        self._notice_pause()  # by the times that held until now
-        self._answered_at = None  # it was asked as seldom as they allowed
+        self._notice_pause()  # using the old timeouts
+        self._answered_at = None  # the old polling interval could count as a pause
         self._ring = ring
         self._config = _in_force(self._file, ring)
         self._retime()
@@ -265,7 +268,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
             self._group.close()
 
     def _multicast(self, message: GroupMessage) -> None:
-        """No message may be missing within a life: where one can't be kept, that ends."""
+        """Queue a message for the group. If the queue is full, leave the group, because no message may be skipped."""
         if self._group is None or not self._is_in_group:
             return
         if self._group.waiting_bytes <= self._waiting_max:
@@ -282,13 +285,15 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         return self._links.status()
 
     def _own_status(self, status: Status) -> Status:
-        """Commands go through the group where they are short."""
+        """Report remote commands as unencrypted if Corosync does not encrypt, because short ones go through
+        Corosync.
+        """
         commands = "unencrypted" if status.commands == "on" and not self._ring.is_encrypted else status.commands
         return msgspec.structs.replace(status, commands=commands)
 
 
 def _in_force(file: HaConfig, ring: Ring) -> HaConfig:
-    """ha.cf with what Corosync says in its place."""
+    """Return the ha.cf settings with the nodes and timeouts replaced by Corosync's."""
     return replace(
         file,
         nodes=tuple(node.name for node in ring.settings.nodes),

@@ -1,4 +1,4 @@
-"""Carries out `EmergencyStop` with the executor's files in the run directory and a real replacement process."""
+"""Stop the resources left behind by a crashed daemon, starting a replacement executor if necessary."""
 
 import os
 import subprocess

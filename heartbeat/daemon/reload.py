@@ -1,7 +1,7 @@
-"""Changed files of a running node: read, checked, and changed where that is asked for, beside the daemon's loop.
+"""Edit, read and validate ha.cf and authkeys for a reload, in a worker thread.
 
-Nothing here touches what is at work. What comes out is either an answer that says why nothing is to be taken, or all
-that the daemon needs to go on with the new files.
+This module does not change the running daemon. It returns either an error or everything that the daemon needs to switch
+to the new configuration.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -47,7 +47,7 @@ from ipc.whole_files import replace_file
 
 @dataclass(frozen=True, slots=True)
 class FilesInForce:
-    """What the node works with."""
+    """The configuration, keys and open links that the daemon is currently using."""
 
     node: str
     bind: str | None
@@ -56,18 +56,18 @@ class FilesInForce:
     keys: AuthKeys
     links: tuple[UdpLink, ...]
     only_ipv4: tuple[str, ...] = ()
-    """The peers whose version knows nothing else."""
+    """The peers whose software version does not support IPv6."""
 
 
 @dataclass(frozen=True, slots=True)
 class Ready:
-    """What the node is to go on with."""
+    """A validated configuration whose sockets are open, ready for the daemon to apply."""
 
     config: HaConfig
     keys: AuthKeys
     links: LinkChanges
     pings: Pings | None
-    """None: the same addresses as before."""
+    """The new pinger, or None if the ping addresses are unchanged."""
     answer: FilesTaken
 
     def discard(self) -> None:
@@ -80,9 +80,9 @@ class Ready:
 def read_again(
     take: TakeFiles, running: FilesInForce, lock: KeyLock, open_pings: Callable[[HaConfig], Pings] | None
 ) -> Ready | FilesTaken:
-    """Make the change that is asked for, if any, and prepare what the files say then. It may take a while.
+    """Apply any requested edit to the files and prepare the resulting configuration. This may block.
 
-    `open_pings`: None on an engine that has none.
+    Return a final reply instead for a dry run or an error. `open_pings` is None on Corosync, which has no ping nodes.
     """
     directory = running.directories.config
     try:
@@ -135,7 +135,7 @@ def _answer(
 
 
 def _restart_risks(running: FilesInForce, file: HaConfig) -> Iterator[str]:
-    """Yield the harm that only a restart would do. A reload keeps the watchdog, and any link that is still needed."""
+    """Yield the risks that apply to a restart but not to a reload, which keeps the watchdog and any needed link."""
     since = Milliseconds(boot_clock() - running.config.deadtime)
     heard = [(link, name) for link in running.links for name, last in list(link.heard.items()) if last.at >= since]
     with suppress(LinkError):  # `check_files` reports names that do not resolve
@@ -153,12 +153,12 @@ def _restart_risks(running: FilesInForce, file: HaConfig) -> Iterator[str]:
 
 
 def _changed(change: FileChange, running: FilesInForce, lock: KeyLock) -> Mapping[str, bytes]:
-    """The new content of the file that the change is about; none if it is so already. Raises CannotChange, BadBox."""
+    """Return the edited content by file name, or nothing if no edit is needed. Raises CannotChange or BadBox."""
     if isinstance(change, RemoveNode) and change.node == running.node:
-        return {}  # this node is still there to say that it leaves, and needs its own file until then
+        return {}  # the removed node needs its own file until it has left
     if running.config.engine == "corosync":
         if isinstance(change, AddNode | RemoveNode):
-            return {}  # ha.cf fits any nodes
+            return {}  # with Corosync, ha.cf does not list the nodes
         if isinstance(change, MoveAddress | SetTimes | MeasureTimes):
             what = "addresses" if isinstance(change, MoveAddress) else "times"
             raise CannotChange(f"with engine corosync the {what} are those of corosync.conf: 'crm corosync' changes it")
@@ -194,7 +194,11 @@ def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress | SetTimes, r
 
 
 def _times(change: SetTimes, config: HaConfig) -> dict[str, int]:
-    """initdead is written too: it would follow deadtime, and a node that boots would wait for nobody."""
+    """Return the timeouts to write to ha.cf.
+
+    They include initdead, whose default would otherwise shrink with deadtime and leave a booting node no time to wait
+    for its peers.
+    """
     bound = {"watchdog": config.watchdog, "arbiter": config.arbiter, "ping": config.ping}
     if names := [name for name, value in bound.items() if value]:
         raise CannotChange(
@@ -207,7 +211,7 @@ def _times(change: SetTimes, config: HaConfig) -> dict[str, int]:
 
 
 def _addresses(change: RemoveNode, running: FilesInForce) -> set[str]:
-    """What ucast lines may call a node that goes; never where another one is."""
+    """Return the addresses and host names of a node that is being removed, excluding any that another node uses."""
     heard = [(name, each.address) for link in running.links for name, each in list(link.heard.items())]
     found = {address for name, address in heard if name == change.node} | set(change.addresses)
     found -= {address for name, address in heard if name != change.node} | {link.local for link in running.links}
@@ -221,9 +225,9 @@ def _addresses(change: RemoveNode, running: FilesInForce) -> set[str]:
 def changed_keys(
     data: bytes, keys: AuthKeys | None, change: AddKey | SealWith | DropKeys, node: str, lock: KeyLock
 ) -> bytes:
-    """authkeys after a change, on this node. Raises CannotChange, BadBox."""
+    """Return the content of this node's authkeys after a key change. Raises CannotChange or BadBox."""
     if keys is None:
-        return data  # the check says what is wrong
+        return data  # `check_files` reports the error
     match change:
         case AddKey(number, boxes):
             box = next((box.content for box in boxes if box.node == node), None)

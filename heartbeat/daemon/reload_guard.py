@@ -1,4 +1,4 @@
-"""Refuse a reload of one node that would cost it membership or quorum."""
+"""Reject a reload of a single node that would disconnect it or make it lose quorum."""
 
 from collections.abc import Collection, Mapping
 from contextlib import suppress

@@ -1,6 +1,6 @@
-"""A copy of the last-words plan in the run directory, for the case that all processes of the node are killed.
+"""A copy of the crash announcement plan in the run directory, used if all of the node's processes are killed.
 
-The file exists from the start of a node until it has left cleanly or its last words are complete. It holds no key.
+The file exists from startup until the node has left cleanly or finished its crash announcements. It contains no key.
 """
 
 import contextlib
@@ -16,11 +16,11 @@ _NAME = "last-words.plan"
 
 
 class SavedPlan(msgspec.Struct, frozen=True):
-    """Everything that another process needs to take over from `heartbeat.last_words`."""
+    """The data that another process needs to take over from the crash announcer."""
 
     plan: LastWordsPlan
     environment: dict[bytes, bytes]
-    """Agents must be stopped in the environment in which they were started."""
+    """The daemon's environment. Resources must be stopped in the environment in which they were started."""
     on_corosync: bool
 
 
@@ -43,6 +43,6 @@ def load_plan(run: Path) -> SavedPlan | None:
 
 
 def discard_plan(run: Path) -> None:
-    """Record that nothing is left to do."""
+    """Delete the saved plan, because no crash cleanup is pending."""
     with contextlib.suppress(OSError):
         (run / _NAME).unlink()

@@ -1,7 +1,7 @@
-"""What the daemons of both engines do alike: streams, timers, children and files become events, effects are performed.
+"""The I/O shell that both cluster stacks share: streams, timers, child processes and files.
 
-A daemon decides nothing. Whatever comes is queued, and one turn takes a bounded part of the queue; a pause of the whole
-process is noticed before anything that waited is looked at.
+The shell makes no decisions. It queues events for the core, handles a limited number per loop iteration, and performs
+the effects. A pause of the process is reported before any queued event.
 """
 
 import asyncio
@@ -76,36 +76,36 @@ OwnEffect = TypeVar("OwnEffect")
 
 EVENTS_PER_TURN = 64
 WILL_MS = 500
-"""How often at most it is looked whether the process that would speak for this one knows all that it has to."""
+"""The interval between updates of the crash announcer's plan. A short deadtime reduces it."""
 
 MISTAKE = 70
-"""Exit code after a failed assertion or the like (EX_SOFTWARE of sysexits.h)."""
+"""The exit code for an internal error (EX_SOFTWARE in sysexits.h)."""
 
 FAREWELL = "crmsh.tools.farewell"
-"""The program that stops this node and keeps it from coming back."""
+"""The program that stops a removed node and prevents it from rejoining."""
 
 STALLS_MAX = 16
 PAUSES_TOLD_MS = 600_000
-"""Within this time only a longer pause is told again."""
+"""Within this time after a pause warning, only a longer pause is reported."""
 
 
 @dataclass(frozen=True, slots=True)
 class NodePlace:
-    """Who and where this node is."""
+    """The local node's name, directories and bind address."""
 
     name: str
     directories: NodeDirectories
     bind: str | None
-    """This node's address on ucast links, where several nodes share a machine."""
+    """This node's address on unicast links, if several nodes share a machine."""
     is_machine: bool
-    """The node's name is the machine's: only then may it reboot the machine."""
+    """Whether the node has the machine's host name. Only then may it reboot the machine."""
 
 
 class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
-    """One node's messaging layer at work, but for how it reaches the others."""
+    """The base class of the heartbeat daemon. Subclasses implement communication for one cluster stack."""
 
     PAUSE_ADVICE: ClassVar[str]
-    """What people can do about long pauses."""
+    """The advice that is appended to a warning about a long pause."""
 
     def __init__(
         self,
@@ -117,7 +117,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         command_of: CommandOf,
         speaker: str,
     ) -> None:
-        """`command_of`: how a child is run, by its name. `speaker`: the file of the program that says last words."""
+        """`command_of` maps a child's name to its command line. `speaker` is the crash announcer's program file."""
         self._place = place
         self._config = config
         self._layer = layer
@@ -126,14 +126,14 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         self._turn_planned = False
         self._alive_at = boot_clock()
         self._pause_told = (Milliseconds(0), 0)
-        """When the last long pause was told, and how long it was."""
+        """The time and duration of the last reported long pause."""
         self._stalls: tuple[Stall, ...] = ()
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._me: Member | None = None
         self._refusals = Refusals()
         self._had_quorum = False
         self._gives_way = False
-        """It met a cluster of the other engine, and stops."""
+        """Whether the node is stopping because its peers use the other cluster stack."""
         self._priority = config.rtprio or PRIORITY_DEFAULT if config.realtime else None
         self._disk = ThreadPoolExecutor(1, thread_name_prefix="disk")
         self._children = Children(place.directories, command_of, log.children, self.give, log.note)
@@ -151,79 +151,79 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         self._listening: asyncio.Task[None] | None = None
         self._watchdog = WatchdogFeeder(place.directories.run, self._layer, log.note, self._reboot)
 
-    # what an engine's daemon says and does
+    # methods that each cluster stack implements
 
     @abstractmethod
     async def _open(self) -> None:
-        """Open the ways to the others. Raises OSError."""
+        """Open the sockets for communication with the other nodes. Raises OSError."""
 
     @abstractmethod
     def _begun(self) -> None:
-        """The core has its first event."""
+        """Start background activity once the core's first event is queued."""
 
     @abstractmethod
     def _close(self) -> None:
-        """Give back what these two took."""
+        """Close the cluster stack's sockets and stop its background activity."""
 
     @property
     @abstractmethod
     def _pause_ms(self) -> int:
-        """A longer pause ends a life."""
+        """The longest pause of the process that does not start a new incarnation."""
 
     @property
     def _lost_after_ms(self) -> int:
-        """The same, as people are told it."""
+        """The silence after which a node is declared lost, as shown to users."""
         return self._pause_ms
 
     @abstractmethod
     def _decide(self, event: LayerEvent | OwnEvent, now: Milliseconds) -> Sequence[LayerEffect | OwnEffect]:
-        """What the core makes of it."""
+        """Pass an event to the core and return its effects."""
 
     @abstractmethod
     def _perform_own(self, effect: OwnEffect) -> None:
-        """An effect that only this engine has."""
+        """Perform an effect that is specific to this cluster stack."""
 
     @abstractmethod
     def _turned(self) -> None:
-        """After each turn."""
+        """Do any stack-specific work after a batch of events."""
 
     @abstractmethod
     def _look(self, now: Milliseconds) -> None:
-        """At links and streams, several times in deadtime."""
+        """Check the links and streams. Called several times per deadtime."""
 
     def _before_timer(self, name: str) -> None:
-        """Give what has to come before it."""
+        """Queue any events that must be handled before the named timer fires."""
 
     @abstractmethod
     def _tell_will(self, now: Milliseconds) -> None:
-        """`LastWordsProcess.keep`."""
+        """Send the current plan to the crash announcer."""
 
     @abstractmethod
     def _read_files(self, take: TakeFiles) -> Ready | FilesTaken:
-        """`read_again`, beside the loop."""
+        """Read and validate the configuration files. Called in a worker thread."""
 
     @abstractmethod
     def _take(self, ready: Ready, take: TakeFiles) -> None:
-        """Go on with what was read."""
+        """Switch to a prepared configuration."""
 
     @abstractmethod
     async def _now(self) -> NodeNow:
-        """What a trial tells."""
+        """Return the snapshot of this node that is included in the reply to a trial reload."""
 
     @abstractmethod
     def _links_status(self, now: Milliseconds) -> list[LinkStatus]:
-        """Whom each link hears."""
+        """Return the status of each link, including the peers that are reachable on it."""
 
     @abstractmethod
     def _own_status(self, status: Status) -> Status:
-        """With what only this engine knows."""
+        """Return the status with the stack-specific fields filled in."""
 
     # the process
 
     async def run(self, ready: Callable[[], None]) -> int:
-        """Work until the node ends; returns the exit code. `ready` is called once all is open and beats begin.
+        """Run the daemon and return its exit code. `ready` is called once all sockets are open.
 
-        Raises OSError when it can't begin.
+        Raises OSError if startup fails.
         """
         loop = asyncio.get_running_loop()
         loop.set_exception_handler(self._broken)
@@ -238,7 +238,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
             for note in become_realtime(self._config.rtprio):
                 self.note(note)
         gc.collect()
-        gc.freeze()  # what is there now stays: later collections need not walk it
+        gc.freeze()  # later collections skip the objects created at startup
         self._watchdog.arm(self._config, is_machine=self._place.is_machine)
         self._alive_at = boot_clock()
         self.give(Booted(self._children.find_earlier(), self._watchdog.resets_after_ms))
@@ -254,8 +254,11 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
             self.close()
 
     async def _end(self, end: EndHeartbeat) -> int:
-        """Left in good order, nothing runs here and the children may go. Otherwise they find that this process is
-        gone and stop what they run."""
+        """Finish the shutdown and return the exit code.
+
+        After a clean leave, terminate the child processes. Otherwise leave them running, so that they detect the
+        daemon's exit and stop the resources.
+        """
         if end.code == 0:
             await self._children.end_all()
             self._will.dismiss()
@@ -263,7 +266,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         return end.code
 
     def _reopen_logs(self) -> None:
-        """The log files were renamed."""
+        """Reopen the log files of all processes after log rotation."""
         self._log.reopen()
         reopen_output()
         self._children.reopen_logs()
@@ -275,7 +278,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         task.add_done_callback(self._reloads.discard)
 
     async def reload(self, take: TakeFiles) -> FilesTaken:
-        """Apply ha.cf and authkeys on this node alone, unless that would cost membership or quorum."""
+        """Reload ha.cf and authkeys on this node only, unless that would disconnect it or lose quorum."""
         if take.force or take.trial or take.change is not None:
             return await self.take_files(take)
         # The query includes a trial on this node, so it must not run under the lock that `take_files` holds.
@@ -324,13 +327,13 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         )
 
     def _retime(self) -> None:
-        """The configuration has other times."""
+        """Apply changed timeouts to the streams and the periodic tick."""
         self._streams.user_timeout_ms = self._config.deadtime
         self._cancel_timer("shell.tick")
         self._tick()
 
     def close(self) -> None:
-        """Give everything back."""
+        """Release the daemon's sockets, timers, watchdog and worker thread."""
         self._close()
         for timer in self._timers.values():
             timer.cancel()
@@ -361,7 +364,10 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
             asyncio.get_running_loop().call_soon(self._turn)
 
     def _notice_pause(self) -> None:
-        """A process that did not run for as long was declared dead by its peers: that comes before all that waits."""
+        """Detect a pause of this process and report it to the core ahead of all queued events.
+
+        After a long pause, the peers may have declared this node lost.
+        """
         now = boot_clock()
         gap = Milliseconds(now - self._alive_at)
         self._alive_at = now
@@ -381,20 +387,20 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
             self._control.to_controller(LongPause(text))
 
     def _tick(self) -> None:
-        """So often that a turn can't be missing for deadtime unless the process did not run."""
+        """Run the periodic checks. They run four times per deadtime, so a longer gap proves that the process paused."""
         self._notice_pause()
         self._look(self._alive_at)
         self._timers["shell.tick"] = asyncio.get_running_loop().call_later(self._lost_after_ms / 4000, self._tick)
 
     def _keep_will(self) -> None:
-        """In passing: turns come often enough, and to be woken costs more than the look."""
+        """Update the crash announcer if an update is due. Doing so between events avoids an extra timer wake-up."""
         now = self._alive_at
         if now >= self._will_at:
             self._will_at = now + min(WILL_MS, self._config.deadtime // 4)
             self._tell_will(now)
 
     def _listen(self, links: Sequence[StreamLink]) -> None:
-        """The links are others."""
+        """Update the TCP listeners after the links have changed."""
 
         async def listen() -> None:
             try:
@@ -405,8 +411,10 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         self._listening = asyncio.get_running_loop().create_task(listen())
 
     def _broken(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """A mistake in the program ends the process: the peers and the children are built for that, a process that
-        goes on with half an event handled is not."""
+        """Handle an uncaught exception: log an I/O error, and exit on a bug.
+
+        Peers and child processes can handle a crash, but continuing after a partly handled event would be unsafe.
+        """
         error = context.get("exception")
         text = f"{context.get('message')}: {error!r}"
         if error is None or isinstance(error, OSError | asyncio.CancelledError):
@@ -431,8 +439,11 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
             self._perform(effect)
 
     def _met_other_engine(self, name: str, engine: Engine, source: tuple[str, int], *, gives_way: bool) -> None:
-        """A node with this cluster's key runs on another one. Each would take the other for lost, and start what runs
-        there: so who has not had quorum yet stops, where it `gives_way`."""
+        """Handle a peer that has this cluster's key but uses the other cluster stack.
+
+        Each side would consider the other lost and start its resources. This node therefore stops if `gives_way` is set
+        and it has never had quorum.
+        """
         reason = f"{name} runs on engine {engine}, and {self._place.name} on engine {self._config.engine}"
         self._count_refusal(with_port(*source), reason)
         gives_way = gives_way and not self._had_quorum and not (self._place.directories.run / CHANGING).exists()
@@ -516,7 +527,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         self._disk.submit(write)
 
     def _reboot(self, reason: str) -> None:
-        """The node must not go on: the machine reboots, or, where it is not the machine, all its processes end."""
+        """Reboot the machine. If that fails or several nodes share the machine, kill this node's processes instead."""
         refused = "several nodes share this machine"
         if self._place.is_machine:
             self._log.close()
@@ -525,14 +536,14 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         if self._ended is not None and not self._ended.done():
             self._ended.set_result(EndHeartbeat(1, f"{reason}; no reboot: {refused}"))
 
-    # what the control socket needs
+    # methods for the control socket
 
     def note(self, note: Note) -> None:
         """Write to the log."""
         self._log.note(note)
 
     def status(self) -> Status:
-        """Where things stand."""
+        """Return the daemon's current status."""
         now = boot_clock()
         status = self._layer.status(os.getpid(), tuple(self._links_status(now)), now)
         is_encrypted = all(key.method == "aes256-gcm" for key in self._keys.keys.keys.values())

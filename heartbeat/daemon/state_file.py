@@ -1,9 +1,10 @@
-"""The one file of the messaging layer that must survive a power cut: generation, highest vote, nodes with a vote.
+"""The messaging layer's durable state file, which holds the generation, the highest vote and the list of voters.
 
-Written to a spare file, fsynced, put into the place of the state, and the directory fsynced: after a crash at any
-instant either the old or the new state is there, whole. The old one becomes the spare, whose blocks are written again
-the next time: so a disk that is full keeps no node from voting, which would end it just when it has to take over.
-A file that can't be understood is an error: taking it for an empty one would let a node vote twice.
+A write goes to a spare file, which is fsynced and swapped with the state file. The directory is then fsynced. After a
+crash, either the old or the new state is intact. The old file becomes the spare and its blocks are reused, so a full
+disk cannot stop a node from voting during a failover.
+
+A corrupt file is an error. Treating it as empty would let the node vote twice for one view number.
 """
 
 import contextlib
@@ -25,7 +26,7 @@ _AT_FDCWD, _RENAME_EXCHANGE = -100, 2
 
 
 class StateUnreadable(ValueError):
-    """The state file exists and is not a whole state; the message says what to do."""
+    """The state file is corrupt. The message explains how to recover."""
 
     def __init__(self, path: Path, reason: str) -> None:
         super().__init__(
@@ -45,12 +46,10 @@ class _Record(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def read_state(directory: Path, first_generation: int) -> DurableState:
-    """The state on disk. Where there is none, one whose lives come after `first_generation`.
+    """Read the saved state, or return an initial state at `first_generation` if there is no file.
 
-    (Seconds since the epoch serve well as that: a node whose disk was replaced comes with a generation above all that
-    its peers remember, and they would take a lower one for a replay.)
-
-    Raises StateUnreadable; OSError when the file can't be read.
+    Pass the Unix time as `first_generation`. A node with a replaced disk then uses a higher generation than its peers
+    remember; they would reject a lower one as a replay. Raises StateUnreadable or OSError.
     """
     path = directory / FILE_NAME
     try:
@@ -69,7 +68,7 @@ def read_state(directory: Path, first_generation: int) -> DurableState:
 
 
 def write_state(directory: Path, state: DurableState) -> None:
-    """Put the state on disk; when this returns, it is there. Raises OSError: then nothing may rely on it."""
+    """Write the state durably. If this raises OSError, the caller must not rely on the new state."""
     path, spare = directory / FILE_NAME, directory / SPARE_NAME
     data = msgspec.json.encode(_Record(1, state, _checksum(state)))
     _overwrite(spare, data)
@@ -77,12 +76,12 @@ def write_state(directory: Path, state: DurableState) -> None:
         spare.replace(path)
     _sync_directory(directory)
     if not spare.exists():
-        with contextlib.suppress(OSError):  # the first one: it is there to keep room for the next
+        with contextlib.suppress(OSError):  # reserve disk space for the next write
             _overwrite(spare, data)
 
 
 def _overwrite(path: Path, data: bytes) -> None:
-    """Write into the blocks that the file has, so that none has to be found. Raises OSError."""
+    """Overwrite a file in place, so that no new blocks are needed. Raises OSError."""
     with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600), "wb") as file:
         file.write(data)
         file.truncate()
@@ -91,7 +90,7 @@ def _overwrite(path: Path, data: bytes) -> None:
 
 
 def _exchange(first: Path, second: Path) -> bool:
-    """Let two files change their names in one step; False where one of them or the ability is missing."""
+    """Swap two files atomically. Return False if one is missing or the system does not support this."""
     libc = ctypes.CDLL(None)
     if not hasattr(libc, "renameat2"):
         return False
@@ -107,7 +106,7 @@ def _sync_directory(directory: Path) -> None:
 
 
 class _Checked(msgspec.Struct, frozen=True):
-    """What the checksum is about: the fields that version 0.1.0 knows, so that it still reads the file."""
+    """The fields covered by the checksum. They are limited to those of version 0.1.0, so that it can read the file."""
 
     generation: int
     voted: int

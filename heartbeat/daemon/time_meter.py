@@ -1,6 +1,6 @@
-"""Measures what a short deadtime has to allow for: how long this process stands still, and round trips to its peers.
+"""Measure process pauses and round-trip times to peers, to find the shortest safe deadtime.
 
-It measures all the time once it was asked to, also after a restart: the longest pause may be a snapshot at night.
+Once enabled, measurement continues across restarts, because the longest pause may be rare, such as a nightly snapshot.
 """
 
 import asyncio
@@ -17,16 +17,16 @@ from ipc.note import Note
 from ipc.whole_files import replace_file
 
 FILE = "times.json"
-"""In the state directory; it is there while the node measures."""
+"""The file in the state directory that holds the measurements. It exists only while measurement is enabled."""
 LOOK_MS = 20
-"""A pause is the time between two looks, so it is told as up to this much longer than it was."""
+"""The sampling interval. A pause is measured between two samples, so it can be overestimated by this much."""
 ECHO_MS = 1000
 KEEP_MS = 60_000
 DAYS_KEPT = 30
 DAY_S = 86_400
 
 Send = Callable[[str, int, bool], None]
-"""Sends an Echo: to whom, when it was asked for, whether it is the answer."""
+"""A function that sends an `Echo`, given the recipient, the request time and whether it is a reply."""
 
 
 def _clock_us() -> int:
@@ -34,12 +34,12 @@ def _clock_us() -> int:
 
 
 class TimeMeter:
-    """Owns the measured days and their file."""
+    """Records each day's longest pause and round-trip time, and saves them to a file."""
 
     def __init__(
         self, state: Path, peers: Callable[[], tuple[str, ...]], send: Send, note: Callable[[Note], None]
     ) -> None:
-        """`peers`: those that may be sent an Echo now."""
+        """`peers` returns the nodes to which an `Echo` can currently be sent."""
         self._path = state / FILE
         self._peers = peers
         self._send = send
@@ -52,11 +52,11 @@ class TimeMeter:
 
     @property
     def days(self) -> tuple[MeasuredDay, ...] | None:
-        """Oldest first; None while it does not measure."""
+        """The daily measurements, oldest first, or None if measurement is disabled."""
         return None if self._days is None else tuple(map(msgspec.structs.replace, self._days))
 
     def begin(self) -> None:
-        """Go on measuring if an earlier process did."""
+        """Resume measuring if it was enabled before the restart."""
         try:
             self._days = from_json(self._path.read_bytes(), list[MeasuredDay])
         except FileNotFoundError:
@@ -66,7 +66,7 @@ class TimeMeter:
         self.switch(on=True)
 
     def switch(self, *, on: bool) -> None:
-        """Measure from now on, or forget all."""
+        """Enable measurement, or disable it and delete the results."""
         self.close()
         self._days = (self._days or []) if on else None
         if on:
@@ -76,12 +76,12 @@ class TimeMeter:
             self._keep()
 
     def close(self) -> None:
-        """Look no more."""
+        """Stop sampling."""
         if self._timer is not None:
             self._timer.cancel()
 
     def came(self, echo: Echo) -> None:
-        """An Echo for this node. All nodes answer, whether they measure or not."""
+        """Reply to an echo request, even if measurement is disabled, or record the round-trip time of a reply."""
         if not echo.is_answer:
             self._send(echo.sender.name, echo.asked_at_us, True)
         elif self._days and (took_us := _clock_us() - echo.asked_at_us) > self._days[-1].round_trip_us:
@@ -97,7 +97,7 @@ class TimeMeter:
         if gap_ms > today.pause_ms:
             today.pause_ms, today.pause_at = gap_ms, wall
             if gap_ms > 2 * LOOK_MS:
-                self._keep_at = now  # this very pause may cost the node its power
+                self._keep_at = now  # save now, because this pause may get the node fenced
         if now >= self._echo_at and (peers := self._peers()):
             self._echo_at, self._turn = now + ECHO_MS, self._turn + 1
             self._send(peers[self._turn % len(peers)], _clock_us(), False)
@@ -112,7 +112,7 @@ class TimeMeter:
             self._writing = asyncio.get_running_loop().create_task(self._write())
 
     async def _write(self) -> None:
-        """In a thread: a disk that hangs must cause no pause."""
+        """Write the measurements in a thread, so that a hung disk does not pause the daemon."""
         while self._is_unwritten:
             self._is_unwritten = False
             try:

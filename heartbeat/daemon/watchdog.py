@@ -1,11 +1,10 @@
-"""The watchdog: a device that reboots the machine unless it is written to again and again (ha.cf: `watchdog`).
+"""Access to the watchdog device, which reboots the machine unless it is written to regularly.
 
-It is fed by the event loop itself, so that a loop that hangs is a reason to reboot. Its timeout comes from
-`heartbeat.timing.watchdog_timeout_ms`. Left in good order, it is told that it may stop (the
-letter V before it is closed). However else this process ends, the machine reboots when the device's time is over,
-unless another heartbeat feeds it before.
+The event loop itself feeds the device, so a hung loop causes a reboot. `heartbeat.timing.watchdog_timeout_ms` gives the
+timeout. A clean shutdown disarms the device with the magic close character. After any other exit the machine reboots
+when the timeout expires, unless a new daemon feeds the device first.
 
-Source: the kernel's Documentation/watchdog/watchdog-api.rst; what that leaves open, drivers/watchdog/watchdog_dev.c.
+Sources: the kernel's Documentation/watchdog/watchdog-api.rst and drivers/watchdog/watchdog_dev.c.
 """
 
 import array
@@ -19,7 +18,7 @@ from heartbeat.timing import WATCHDOG_S_MIN, watchdog_timeout_ms
 from ipc.note import Note
 
 FEED_S = 0.5
-"""How often it is fed."""
+"""The interval between writes to the watchdog."""
 
 _SYSFS = Path("/sys")
 _MISC_MAJOR = 10
@@ -33,23 +32,25 @@ _INFO = struct.Struct("=II32s")
 
 
 class Watchdog:
-    """An armed device."""
+    """An open, armed watchdog device."""
 
     def __init__(self, device: str) -> None:
-        """Opening it arms it. Raises OSError."""
+        """Open the device, which arms it. Raises OSError."""
         self.device = device
-        # Not blocking: a FIFO that somebody laid there must not keep the messaging layer from starting.
+        # O_NONBLOCK prevents startup from hanging if the path is a FIFO.
         self._descriptor = os.open(device, os.O_WRONLY | os.O_CLOEXEC | os.O_NONBLOCK)
         self.feed()
 
     @property
     def timeout_s(self) -> int | None:
-        """After so many seconds without food it reboots the machine; None: the device does not say."""
+        """The watchdog timeout in seconds, or None if the device does not report it."""
         return self._ask(_GETTIMEOUT, 0)
 
     @property
     def resets_after_ms(self) -> int:
-        """After so long without food it resets the machine, whatever became of this process; 0: that is not certain."""
+        """The timeout after which a reset is certain even if this process has died, or 0 if a reset is not
+        guaranteed.
+        """
         options = self._options()
         certain = options & _MAGICCLOSE and not options & _ALARMONLY
         return (self.timeout_s or 0) * 1000 if certain else 0
@@ -63,10 +64,9 @@ class Watchdog:
         return int(limit) * 1000 if limit.isdecimal() else 0
 
     def set_timeout(self, wanted_s: int) -> int | None:
-        """Make the time as long as wanted, or, where the driver can't do that, as little longer as it can.
+        """Set the timeout to `wanted_s`, or to the next longer value that the driver supports.
 
-        A driver may refuse to change it at all, refuse what is outside its limits, or round: so what it says
-        afterwards counts, which is the result.
+        Return the timeout that the driver then reports, because drivers may reject or round the value.
         """
         wanted_s = max(wanted_s, WATCHDOG_S_MIN)
         before_s = self.timeout_s
@@ -78,12 +78,12 @@ class Watchdog:
         timeout_s = self.timeout_s
         pretimeout_s = self._ask(_GETPRETIMEOUT, 0)
         if timeout_s is not None and pretimeout_s and timeout_s - pretimeout_s < WATCHDOG_S_MIN:
-            # It comes so long before the end: set for a longer time, it would strike between two feeds.
+            # The pretimeout is relative to the expiry. With the shorter timeout, it would fire between two feeds.
             self._ask(_SETPRETIMEOUT, 0)
         return timeout_s
 
     def shortcomings(self) -> list[str]:
-        """What this device does otherwise than people expect of a watchdog."""
+        """Return a warning for each way in which the device does not behave like a normal watchdog."""
         found = []
         options = self._options()
         if options & _ALARMONLY:
@@ -95,22 +95,22 @@ class Watchdog:
         return found
 
     def feed(self) -> None:
-        """Put the reboot off. Raises OSError."""
+        """Restart the watchdog's countdown. Raises OSError."""
         os.write(self._descriptor, b"\0")
 
     def disarm(self) -> None:
-        """No reboot any more, as far as the device allows that."""
+        """Disarm the watchdog if the device allows it, and close it."""
         with contextlib.suppress(OSError):
             os.write(self._descriptor, b"V")
         self.abandon()
 
     def abandon(self) -> None:
-        """Close it without a word: it reboots the machine."""
+        """Close the device without disarming it, so that it reboots the machine."""
         with contextlib.suppress(OSError):
             os.close(self._descriptor)
 
     def _ask(self, request: int, value: int) -> int | None:
-        """The answer of a request that takes and gives a number; None where it is refused."""
+        """Run an ioctl with an integer argument and return the result, or None if it fails."""
         answer = array.array("i", [value])
         try:
             fcntl.ioctl(self._descriptor, request, answer)
@@ -138,7 +138,10 @@ class Watchdog:
 
 
 def arm(device: str, silence_ms: int, takeover_ms: int) -> tuple[Watchdog | None, list[Note]]:
-    """The armed device, and what people should know of it. Without it the node goes on, as the classic program does."""
+    """Arm the watchdog and return it with the log records to write.
+
+    If the device cannot be opened, return None for it. The node then runs without a watchdog, as in classic Heartbeat.
+    """
     try:
         watchdog = Watchdog(device)
     except OSError as error:

@@ -1,7 +1,7 @@
-"""When the watchdog of a node is armed, fed and let go, and what the next heartbeat of the same boot has to know of it.
+"""Arm, feed and disarm the node's watchdog, and record whether the peers rely on it for fencing.
 
-A heartbeat that dies leaves its watchdog running, and services too. One that is started in its place must not feed that
-watchdog: the others wait for the reset, and then start what runs here. So that promise is written down.
+If the daemon crashes, its watchdog and resources keep running. The peers wait for the reset and then start those
+resources, so a restarted daemon must not feed the watchdog. A file in the run directory records this obligation.
 """
 
 import asyncio
@@ -21,11 +21,11 @@ from ipc.reboot import WATCHDOG_VARIABLE
 _FILE = "resets-itself"
 _BOOT = Path("/proc/sys/kernel/random/boot_id")
 FAILED = 0
-"""Instead of a time: the watchdog did not reset this machine when it should have, and is not relied on again."""
+"""Recorded in place of a timeout if the watchdog failed to reset the machine. It is then no longer used for fencing."""
 
 
 class WatchdogFeeder:
-    """Feeds it for as long as the node's core allows that."""
+    """Feeds the watchdog for as long as the core allows it."""
 
     def __init__(
         self, run: Path, node: MessagingLayer[Any], note: Callable[[Note], None], reboot: Callable[[str], None]
@@ -35,7 +35,7 @@ class WatchdogFeeder:
         self._timer: asyncio.TimerHandle | None = None
         self._unfed = False
         self.resets_after_ms = 0
-        """The time after which it resets this machine, where that is certain."""
+        """The timeout after which the watchdog is certain to reset the machine, or 0."""
 
     @property
     def is_armed(self) -> bool:
@@ -47,8 +47,10 @@ class WatchdogFeeder:
         return self._node.watchdog_now(self.resets_after_ms, self._watchdog.longest_ms if self._watchdog else 0)
 
     async def await_promised_reset(self) -> None:
-        """An earlier heartbeat died here: the others wait until the watchdog has reset this machine, and so does this
-        one. To feed it again would leave running what they start."""
+        """Wait for the watchdog reset if a crashed daemon had promised one to its peers.
+
+        Feeding the watchdog would keep resources running here while the peers start them.
+        """
         time_ms = kept(self._run)
         if not time_ms:
             return
@@ -60,7 +62,7 @@ class WatchdogFeeder:
         keep(self._run, FAILED)
 
     def arm(self, config: HaConfig, *, is_machine: bool) -> None:
-        """As ha.cf asks for. Where that is not possible the node goes on without, as the classic program does."""
+        """Arm the watchdog that ha.cf configures. If that fails, continue without it, as classic Heartbeat does."""
         device = config.watchdog
         if device is None:
             return
@@ -78,14 +80,14 @@ class WatchdogFeeder:
         self._feed(self._watchdog)
 
     def promise(self, *, given: bool) -> None:
-        """The others count on this machine's reset, or do so no more."""
+        """Record in the run directory whether the peers rely on this node's watchdog reset."""
         if given:
             keep(self._run, self.resets_after_ms)
         else:
             forget(self._run)
 
     def node_left(self) -> None:
-        """In good order: no reset follows, unless the others count on one."""
+        """Disarm the watchdog after a clean leave, unless the peers still rely on a reset."""
         if self._watchdog is None:
             return
         if self._node.keeps_watchdog:
@@ -101,7 +103,7 @@ class WatchdogFeeder:
         self.close()
 
     def close(self) -> None:
-        """A watchdog that is still armed resets the machine."""
+        """Stop feeding and close the watchdog. If it is still armed, it resets the machine."""
         if self._timer is not None:
             self._timer.cancel()
         if self._watchdog is not None:
@@ -152,17 +154,17 @@ class WatchdogFeeder:
 
 
 def keep(run: Path, watchdog_ms: int) -> None:
-    """Write it down: a reset follows when nobody feeds the watchdog for so long. Raises OSError."""
+    """Record that the peers expect a reset after `watchdog_ms` without feeding. Raises OSError."""
     (run / _FILE).write_text(f"{_BOOT.read_text(encoding='ascii').strip()} {watchdog_ms}\n", encoding="ascii")
 
 
 def forget(run: Path) -> None:
-    """Nobody counts on it any more."""
+    """Delete the record that the peers rely on a watchdog reset."""
     (run / _FILE).unlink(missing_ok=True)
 
 
 def kept(run: Path) -> int | None:
-    """What an earlier heartbeat of this boot promised: the watchdog's time in ms, or FAILED; None: nothing."""
+    """Return the watchdog timeout in ms that was promised during this boot, FAILED, or None if there is no record."""
     try:
         boot, _, time = (run / _FILE).read_text(encoding="ascii").partition(" ")
         return int(time) if boot == _BOOT.read_text(encoding="ascii").strip() else None

@@ -1,1 +1,1 @@
-"""Sockets: links for datagrams, TCP for streams, ICMP for ping nodes; their interfaces, buffers and MTU."""
+"""Network I/O: UDP links, TCP streams and ICMP pings, with their interfaces, socket buffers and MTU checks."""

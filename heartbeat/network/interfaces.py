@@ -1,4 +1,4 @@
-"""What this machine says of its interfaces, addresses and names. Sources: netdevice(7), ip(7), ipv6(7)."""
+"""Query the local network interfaces and addresses, and resolve host names. Sources: netdevice(7), ip(7), ipv6(7)."""
 
 import contextlib
 import fcntl
@@ -14,19 +14,19 @@ SocketAddress = tuple[str, int] | tuple[str, int, int, int]
 
 _SIOCGIFADDR, _SIOCGIFBRDADDR, _SIOCGIFMTU = 0x8915, 0x8919, 0x8921
 _TEMPORARY, _DUPLICATE, _DEPRECATED, _TENTATIVE = 0x01, 0x08, 0x20, 0x40
-"""IFA_F_… of linux/if_addr.h."""
+"""The IFA_F_* address flags from linux/if_addr.h."""
 _IPV6_ADDRESSES = Path("/proc/net/if_inet6")
 _MTU_DISCOVER = {socket.AF_INET: (socket.IPPROTO_IP, 10), socket.AF_INET6: (socket.IPPROTO_IPV6, 23)}
 _PMTUDISC_PROBE = 3
 
 
 def family_of(address: str) -> socket.AddressFamily:
-    """For a socket that is to reach it."""
+    """Return the socket family for an address."""
     return socket.AF_INET6 if is_ipv6(address) else socket.AF_INET
 
 
 def socket_address(address: str, port: int, device: str = "") -> SocketAddress:
-    """As sockets take it; `device` is the zone of an address that needs one and has none. Raises OSError."""
+    """Return a socket address tuple. `device` is the default zone for a link-local address. Raises OSError."""
     if not is_ipv6(address):
         return address, port
     zone = zone_of(address) or (device if is_link_local(address) else "")
@@ -34,7 +34,7 @@ def socket_address(address: str, port: int, device: str = "") -> SocketAddress:
 
 
 def ipv6_addresses() -> list[OwnAddress]:
-    """All of this machine; none where its kernel has no IPv6."""
+    """Return all local IPv6 addresses, or an empty list if the kernel has no IPv6 support."""
     try:
         lines = _IPV6_ADDRESSES.read_text(errors="replace").splitlines()
     except OSError:
@@ -48,12 +48,12 @@ def ipv6_addresses() -> list[OwnAddress]:
 
 
 def ipv4_address(device: str) -> str:
-    """The device's first one; empty when there is none."""
+    """Return an interface's first IPv4 address, or an empty string."""
     return _ipv4(device, _SIOCGIFADDR)
 
 
 def broadcast_address(device: str) -> str:
-    """Of the device's first IPv4 address; empty when there is none."""
+    """Return the broadcast address of an interface's first IPv4 address, or an empty string."""
     return _ipv4(device, _SIOCGIFBRDADDR)
 
 
@@ -66,7 +66,7 @@ def _ipv4(device: str, request: int) -> str:
 
 
 def mtu_of(device: str, family: socket.AddressFamily) -> int:
-    """The largest packet that is sent there; routers may have announced a smaller one for IPv6. Raises OSError."""
+    """Return an interface's MTU for an address family. Routers can advertise a smaller one for IPv6. Raises OSError."""
     if family == socket.AF_INET6:
         with contextlib.suppress(OSError):
             return int(Path("/proc/sys/net/ipv6/conf", device, "mtu").read_text())
@@ -79,7 +79,7 @@ def _ask(device: str, request: int) -> bytes:
 
 
 def is_local(address: str, device: str = "") -> bool:
-    """Whether this machine has the address, and can use it. `device`: as with `socket_address`."""
+    """Return whether `address` is a usable local address. `device` is the default zone for a link-local address."""
     if is_ipv6(address):
         bare, zone = without_zone(address), zone_of(address) or device
         return any(each.is_usable and each.is_meant(bare, zone) for each in ipv6_addresses())
@@ -93,7 +93,7 @@ def is_local(address: str, device: str = "") -> bool:
 
 
 def own_address_to(address: str) -> str:
-    """From which address this machine would send there; empty where it can't. Nothing is sent."""
+    """Return the source address for packets to `address`, or an empty string if there is no route. Sends nothing."""
     try:
         with socket.socket(family_of(address), socket.SOCK_DGRAM) as trying:
             trying.connect(socket_address(address, 9))
@@ -103,7 +103,7 @@ def own_address_to(address: str) -> str:
 
 
 def look_up(name: str, family: socket.AddressFamily = socket.AF_UNSPEC) -> list[str]:
-    """The addresses of a host name, those of IPv4 first, or an address itself. Raises OSError."""
+    """Resolve a host name or address to a list of addresses, IPv4 first. Raises OSError."""
     if (address := parsed(name)) is not None:
         return [str(address)]
     found = socket.getaddrinfo(name, None, family, socket.SOCK_DGRAM)
@@ -112,7 +112,7 @@ def look_up(name: str, family: socket.AddressFamily = socket.AF_UNSPEC) -> list[
 
 @contextlib.contextmanager
 def uncut(sock: socket.socket) -> Iterator[None]:
-    """Meanwhile nobody cuts what it sends into pieces, whatever routers have said of the way."""
+    """Temporarily disable fragmentation on a socket and ignore the discovered path MTU."""
     option = _MTU_DISCOVER[sock.family]
     before = sock.getsockopt(*option)
     sock.setsockopt(*option, _PMTUDISC_PROBE)

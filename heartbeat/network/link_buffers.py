@@ -1,6 +1,7 @@
-"""Room in the kernel for the heartbeats of all nodes: each names all others, and news makes all speak at once.
+"""Size the socket buffers for a burst of heartbeats from all nodes.
 
-Source: socket(7). The kernel doubles what is asked for, and charges a datagram with its bookkeeping.
+Each heartbeat lists all other nodes, and a membership change makes all nodes send at once. The kernel doubles the
+requested size and counts per-datagram overhead against it; see socket(7).
 """
 
 import contextlib
@@ -8,24 +9,24 @@ import socket
 from collections.abc import Collection
 
 ROUNDS = 4
-"""So many wait while the process does not get its turn."""
+"""The number of heartbeats per node that the buffer must hold while the process is not scheduled."""
 _HEARTBEAT_BYTES, _BYTES_PER_NODE = 400, 32
-"""With its seal and the sender's name; beside the name of each who is heard."""
+"""The fixed size of a heartbeat, and the extra size for each listed node, excluding its name."""
 _BOOKKEEPING_BYTES = 1024
 _SO_SNDBUFFORCE, _SO_RCVBUFFORCE = 32, 33
 _OPTIONS = ((socket.SO_RCVBUF, _SO_RCVBUFFORCE, "rmem_max"), (socket.SO_SNDBUF, _SO_SNDBUFFORCE, "wmem_max"))
 
 
 def round_bytes(nodes: Collection[str]) -> int:
-    """What is to be asked for, for one heartbeat of each."""
+    """Return the buffer size needed for one heartbeat from each node."""
     heartbeat = _HEARTBEAT_BYTES + sum(len(name) + _BYTES_PER_NODE for name in nodes)
     return len(nodes) * (heartbeat + _BOOKKEEPING_BYTES)
 
 
 def fit_buffers(sock: socket.socket, nodes: Collection[str]) -> list[str]:
-    """Enlarge both where they are too small; with `ucast` a node sends as many as it gets.
+    """Enlarge a socket's receive and send buffers if necessary. With unicast, a node sends as much as it receives.
 
-    Returns the settings of the system that are needed where not even one round fits.
+    Return the sysctl settings that are required if the buffers cannot hold even one heartbeat per node.
     """
     one = round_bytes(nodes)
     needed = []
@@ -34,7 +35,7 @@ def fit_buffers(sock: socket.socket, nodes: Collection[str]) -> list[str]:
             continue
         try:
             sock.setsockopt(socket.SOL_SOCKET, forced, ROUNDS * one)
-        except OSError:  # without CAP_NET_ADMIN, as in a container: up to the system's limit
+        except OSError:  # without CAP_NET_ADMIN, the system limit applies
             with contextlib.suppress(OSError):
                 sock.setsockopt(socket.SOL_SOCKET, option, ROUNDS * one)
         if sock.getsockopt(socket.SOL_SOCKET, option) < 2 * one:

@@ -1,4 +1,4 @@
-"""What a changed ha.cf makes of the open links: those that stay keep their sockets, so that nothing is lost on them."""
+"""Update the open links after ha.cf has changed. Remaining links keep their sockets, so they lose no packets."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -10,14 +10,14 @@ from heartbeat.network.links import LinkError, LinkPlan, UdpLink, open_planned, 
 
 @dataclass(slots=True)
 class LinkChanges:
-    """Made beside the daemon's loop, since names are resolved for it; `perform` belongs into the loop."""
+    """Pending link changes. Prepare them in a worker thread, which resolves names, and call `perform` in the loop."""
 
     opened: list[UdpLink] = field(default_factory=list)
     _stay: list[Callable[[], None]] = field(default_factory=list)
     _retired: list[UdpLink] = field(default_factory=list)
 
     def perform(self) -> list[UdpLink]:
-        """Change the links that stay, and mark those that go; returns the new ones."""
+        """Update the remaining links, mark removed links as retired, and return the new links."""
         for change in self._stay:
             change()
         for link in self._retired:
@@ -25,21 +25,21 @@ class LinkChanges:
         return self.opened
 
     def undo(self) -> None:
-        """They are not wanted after all."""
+        """Cancel the changes and close the newly opened links."""
         for link in self.opened:
             link.close()
 
     def stays(self, change: Callable[[], None]) -> None:
-        """A link stays, and this is to be done with it."""
+        """Schedule an update of a link that remains configured."""
         self._stay.append(change)
 
     def goes(self, link: UdpLink) -> None:
-        """A link is not wanted any more."""
+        """Schedule the retirement of a link that is no longer configured."""
         self._retired.append(link)
 
 
 def prepare(present: Iterable[UdpLink], links: tuple[Link, ...], bind: str | None) -> LinkChanges:
-    """What is to be done so that these links are open. Raises LinkError; then nothing is."""
+    """Open any new links and return the pending changes. If this raises LinkError, nothing has changed."""
     wanted = {_identity(plan): plan for plan in planned(links)}
     changes = LinkChanges()
     names = []
@@ -90,7 +90,10 @@ def _set_multicast(link: UdpLink, line: Mcast) -> None:
 
 
 def _set_targets(link: UdpLink, plan: LinkPlan, targets: tuple[tuple[str, int], ...], local: str) -> None:
-    """Who is heard at an address that is gone from the file stays a guest: see `heartbeat.network.link_watch`."""
+    """Update a unicast link's destinations.
+
+    Active peers whose address was removed are kept as learned destinations; see `heartbeat.network.link_watch`.
+    """
     _keep(link)
     gone = {address for address, _ in link.targets} - {address for address, _ in targets}
     link.guests |= {name: heard.address for name, heard in link.heard.items() if heard.address in gone}

@@ -1,9 +1,9 @@
-"""Which packets are too large for a link, found by trying: heartbeats are small, and pass where streams hang. Pure.
+"""Detect MTU black holes, on which small heartbeats pass while TCP streams hang (pure core).
 
-As in RFC 8899 nothing is believed but a padded packet that has arrived, so it does not matter whether routers say
-anything. But nobody answers a single probe, which on a link to all would be N * N answers for each node to read. In
-each round a node sends a whole packet, then a small report. Who gets the report without the packet asks, in his own
-report, for smaller ones too, and so learns which is the largest that comes.
+As in RFC 8899, only the arrival of a padded probe counts as evidence, so ICMP messages are not needed. Probes are not
+acknowledged individually, because on a multicast link every node would read N * N replies. In each round a node sends a
+full-size probe and then a small report. A peer that receives only the report requests smaller probes in its own report,
+and so finds the largest size that arrives.
 """
 
 from collections.abc import Iterable
@@ -15,38 +15,38 @@ from heartbeat.packets import SizeReport, SizeWish
 from ipc.units import Milliseconds
 
 STEPS = (576, 1024, 1280, 1360, 1400, 1420, 1450, 1480, 1492, 1500, 4000, 8000, 8900, 9000)
-"""The smaller sizes: what networks and tunnels commonly carry."""
+"""The smaller probe sizes, which are common MTUs of networks and tunnels."""
 WHOLE_MAX = 9216
 ROUND_MS = 2000
 NODES_PER_ROUND = 5
-"""With more nodes rounds are as much longer, so that each has no more to read."""
+"""Above this number of nodes, the probe interval grows proportionally to keep each node's load constant."""
 HURRY = 8
-"""So many times faster they follow each other while somebody is in doubt."""
+"""The factor by which probing speeds up while an MTU problem is suspected."""
 ALIKE = 4
-"""In so many rounds on end the same size has to be the largest: then it was not by chance that others were lost."""
+"""The number of consecutive rounds that must have the same largest size, to rule out random packet loss."""
 HURRIED_MAX = 32
-"""Rounds without a result after which there is no hurry any more."""
+"""The number of inconclusive rounds after which probing returns to its normal rate."""
 FORGOTTEN_AFTER = 5
-"""Rounds without a report."""
+"""The number of rounds without a report after which a peer's results are discarded."""
 TOLD_MAX = 16
-"""Paths in a report, which has to be small."""
+"""The maximum number of paths in a report, which must stay small."""
 
 
 @dataclass(slots=True)
 class _Peer:
-    """What comes from one peer."""
+    """The MTU probe results for one peer."""
 
     at: Milliseconds
     largest: int = 0
-    """Of its probes since its last report."""
+    """The size of the largest probe received since the peer's last report."""
     misses: int = 0
-    """Rounds on end without its whole packet."""
+    """The number of consecutive rounds in which the full-size probe did not arrive."""
     candidate: int = 0
     alike: int = 0
-    """Rounds on end in which `candidate` was the largest."""
+    """The number of consecutive rounds in which `candidate` was the largest size received."""
     inward: NarrowPath | None = None
     outward: NarrowPath | None = None
-    """As it reports it."""
+    """The MTU black hole on the path to the peer, as the peer reports it."""
     wish: SizeWish = "whole"
 
     @property
@@ -55,26 +55,29 @@ class _Peer:
 
 
 class LinkSizes:
-    """Of one link. Invariant: a path counts as narrow only while no whole packet comes over it."""
+    """The MTU probing state of one link. A black hole is cleared as soon as a full-size probe arrives."""
 
     def __init__(self, name: str) -> None:
-        """`name`: this node's."""
+        """`name` is the local node's name."""
         self._name = name
         self._peers: dict[str, _Peer] = {}
         self._sent_at: Milliseconds | None = None
 
     @property
     def peers(self) -> tuple[str, ...]:
-        """Those whose probes or reports have come lately."""
+        """The peers from which probes or reports arrived recently."""
         return tuple(self._peers)
 
     def probe_came(self, peer: str, size: int, now: Milliseconds) -> None:
-        """`size`: with all headers."""
+        """Record a received probe. `size` includes all headers."""
         known = self._peers.setdefault(peer, _Peer(now))
         known.largest = max(known.largest, size)
 
     def report_came(self, report: SizeReport, now: Milliseconds) -> None:
-        """A peer's round is over. A probe that the report has overtaken counts for the next one."""
+        """Evaluate a peer's probe round when its report arrives.
+
+        A probe that arrives later counts for the next round.
+        """
         name = report.sender.name
         peer = self._peers.setdefault(name, _Peer(now))
         largest, peer.largest, peer.at, peer.wish = peer.largest, 0, now, report.wish
@@ -84,34 +87,34 @@ class LinkSizes:
             peer.misses, peer.alike, peer.inward = 0, 0, None
             return
         peer.misses += 1
-        if largest:  # else it has not heard the wish yet, or all were lost
+        if largest:  # otherwise the peer has not sent smaller probes yet, or all were lost
             peer.alike = peer.alike + 1 if largest == peer.candidate else 1
             peer.candidate = largest
             if peer.alike >= ALIKE:
                 peer.inward = NarrowPath(name, report.whole, largest)
 
     def narrow_to(self, name: str) -> NarrowPath | None:
-        """The narrower of both directions; None where whole packets pass, or nothing is known."""
+        """Return the MTU black hole with the lower limit of the two directions, or None if none is known."""
         peer = self._peers.get(name)
         found = [] if peer is None else [path for path in (peer.inward, peer.outward) if path is not None]
         return min(found, key=lambda path: path.passes, default=None)
 
     def due_at(self, nodes: int) -> Milliseconds:
-        """When the next round is, in a cluster of so many."""
+        """Return the time of the next probe round in a cluster of the given size."""
         if self._sent_at is None:
             return Milliseconds(0)
         hurries = any(peer.is_in_doubt or peer.wish == "steps now" for peer in self._peers.values())
         return Milliseconds(self._sent_at + round_ms(nodes) // (HURRY if hurries else 1))
 
     def forget_silent(self, nodes: int, now: Milliseconds) -> None:
-        """Nothing is known of the way to who says nothing."""
+        """Discard the results for peers that have stopped sending reports."""
         since = now - FORGOTTEN_AFTER * round_ms(nodes)
         self._peers = {name: peer for name, peer in self._peers.items() if peer.at >= since}
 
     def round(
         self, me: Member, mtu: int, to: Iterable[str], now: Milliseconds
     ) -> tuple[list[tuple[int, tuple[str, ...]]], SizeReport]:
-        """What is to be sent now: probes by their sizes, each with those who need it; after them the report."""
+        """Start a round. Return the (size, recipients) pair of each probe, and the report to send after them."""
         self._sent_at = now
         whole, to = min(mtu, WHOLE_MAX), tuple(to)
         probes = [(whole, to)]
@@ -121,11 +124,12 @@ class LinkSizes:
         wish: SizeWish = "steps" if any(peer.misses for peer in peers) else "whole"
         if any(peer.is_in_doubt for peer in peers):
             wish = "steps now"
-        # Of two nodes the one with the lower name connects, and has to know.
+        # Keep the lowest names. In each pair of nodes, the one with the lower name opens the TCP stream and needs the
+        # limit.
         narrow = tuple(peer.inward for peer in peers if peer.inward is not None)[:TOLD_MAX]
         return probes, SizeReport(me, whole, wish, narrow)
 
 
 def round_ms(nodes: int) -> int:
-    """From one round to the next, while nobody is in doubt."""
+    """Return the interval between probe rounds while no MTU problem is suspected."""
     return ROUND_MS * max(nodes, NODES_PER_ROUND) // NODES_PER_ROUND
