@@ -91,7 +91,11 @@ class Speaker:
 
     def speak(self) -> bool:
         """Report to the peers until the stops have ended. Return whether all resources are stopped."""
-        self._note("warning", "last_words.begin", "heartbeat died: the others are told that this node is being emptied")
+        self._note(
+            "warning",
+            "last_words.begin",
+            "heartbeat died; notifying the other nodes that this node is stopping its resources",
+        )
         remains: Remains = "emptying"
         for number, pause_ms in enumerate(pauses_ms()):
             if number < len(self._plan.emptying):  # the list is empty if a peer runs an older version
@@ -100,10 +104,12 @@ class Speaker:
             if remains != "emptying":
                 break
         if remains == "empty":
-            self._note("notice", "last_words.empty", "Nothing runs here any more: the others are told so")
+            self._note(
+                "notice", "last_words.empty", "All resources on this node have stopped; notifying the other nodes"
+            )
             self._repeat(self._plan.empty)
         else:
-            text = "Not everything here could be stopped: the others start it all the same, unless they fence this node"
+            text = "Some resources could not be stopped. Without fencing, the other nodes will start them anyway"
             self._note("critical", "last_words.failed", text)
             self._repeat(self._plan.failed)
         discard_plan(self._run)

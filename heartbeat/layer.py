@@ -235,7 +235,12 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         self._me = Member(self._name, generation)
         self._promise.new_life()
         self._peer_states.clear()
-        note = Note("info", "node.life", f"{self._name} begins its life {generation}", {"generation": generation})
+        note = Note(
+            "info",
+            "node.life",
+            f"{self._name} started cluster messaging with generation {generation}",
+            {"generation": generation},
+        )
         return [note, *self._live(now)]
 
     def _stop_ready(self, message: StopReady) -> None:
@@ -256,9 +261,13 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         if strangers := [member.name for member in members if member not in self._informed]:
             # These members joined after the controller finished. A leave announcement would imply to them that nothing
             # runs here.
-            return self._end(0, f"no goodbye is said: {', '.join(strangers)} can't know what is left running here")
+            return self._end(
+                0,
+                "exiting without a leave announcement: the resources left running here are unknown to "
+                f"{', '.join(strangers)}",
+            )
         self._life = Life.LEAVING
-        return [Note("notice", "node.leaving", f"{self._name} leaves the cluster"), *self._take_leave(now)]
+        return [Note("notice", "node.leaving", f"{self._name} is leaving the cluster"), *self._take_leave(now)]
 
     def _end(self, code: int, reason: str) -> list[LayerEffect | EngineEffect]:
         self._life = Life.OVER
@@ -266,7 +275,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
 
     def _reset(self, reason: str) -> list[LayerEffect | EngineEffect]:
         self._life = Life.OVER
-        return [Note("critical", "node.reset", f"This node reboots: {reason}"), RebootNode(reason)]
+        return [Note("critical", "node.reset", f"Rebooting this node: {reason}"), RebootNode(reason)]
 
     def _settle_promise(self, now: Milliseconds) -> list[LayerEffect]:
         if not (self._promise.wanted or self._promise.given):
@@ -275,7 +284,11 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         given = self._promise.settle(view, self._voters, self._departed.outside(self.view), now)
         if given is None:
             return []
-        text = "This node resets itself when it is cut off" if given else "This node does not reset itself any more"
+        text = (
+            "Watchdog self-fencing is active: this node resets itself when it is cut off"
+            if given
+            else ("Watchdog self-fencing is no longer active on this node")
+        )
         return [PromiseReset(given), Note("notice", "watchdog.promise", text, {"given": given})]
 
     # executor and controller

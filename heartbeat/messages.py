@@ -145,7 +145,9 @@ def unheard(node: str, deaf: Iterable[Deaf]) -> str:
     for listener, speaker in deaf:
         if node in (listener, speaker):
             speakers.setdefault(listener, set()).add(speaker)
-    return ", ".join(f"{name} did not hear {' and '.join(sorted(speakers[name]))}" for name in sorted(speakers))
+    return ", ".join(
+        f"{name} received no heartbeats from {' and '.join(sorted(speakers[name]))}" for name in sorted(speakers)
+    )
 
 
 class ViewLost(msgspec.Struct, frozen=True, tag=True):
@@ -373,6 +375,6 @@ def why_no_commands(status: Status | None) -> str:
     return {
         "on": "",
         "off": "ha.cf has 'remote-commands off'",
-        "unencrypted": "the nodes' messages are not encrypted ('crm cluster rotate-key' changes that)",
-        "": "its messaging layer is of an earlier version, or does not answer",
+        "unencrypted": "the nodes' messages are not encrypted (run 'crm cluster rotate-key' to enable encryption)",
+        "": "its heartbeat daemon is too old or does not respond",
     }[status.commands if status is not None else ""]

@@ -75,7 +75,7 @@ def within(ask: Callable[[], Answer], seconds: float = ANSWER_S) -> Answer:
     try:
         return answer.result(seconds)
     except TimeoutError:
-        raise CorosyncError(f"Corosync does not answer within {seconds:g} s: its process may stand still") from None
+        raise CorosyncError(f"Corosync did not respond within {seconds:g} s; it may be hung") from None
 
 
 @functools.cache
@@ -83,7 +83,7 @@ def _load(name: str, version: int) -> ctypes.CDLL:
     try:
         return ctypes.CDLL(f"lib{name}.so.{version}")
     except OSError as error:
-        text = f"a library of Corosync 3 is missing ({error}): install the package corosync"
+        text = f"a Corosync 3 library is missing ({error}): install the package corosync"
         raise CorosyncError(text) from None
 
 
@@ -95,12 +95,14 @@ def load_all() -> None:
 
 def _error(function: str, code: int) -> CorosyncError:
     if code == Code.LIBRARY:
-        return NotRunning("Corosync does not run", code)
+        return NotRunning("Corosync is not running", code)
     if code == Code.ACCESS:
-        return CorosyncError("Corosync answers only root and those in /etc/corosync/uidgid.d", code)
+        return CorosyncError(
+            "permission denied: Corosync accepts only root and the users in /etc/corosync/uidgid.d", code
+        )
     words = _load("corosync_common", 4).cs_strerror
     words.restype = ctypes.c_char_p
-    return CorosyncError(f"Corosync answers {function} with {words(code).decode()}", code)
+    return CorosyncError(f"the Corosync call {function} failed with {words(code).decode()}", code)
 
 
 class _Handle:
@@ -294,7 +296,7 @@ class Cfg(_Handle):
     def shut_down(self) -> None:
         """Ask Corosync to leave the ring and exit. Raises CorosyncError if a client vetoes the shutdown."""
         if not self._ask("try_shutdown", _SHUTDOWN_REQUEST, unless=Code.BUSY):
-            raise CorosyncError("Corosync does not stop: a node still runs on it, or DLM; stop that first", Code.BUSY)
+            raise CorosyncError("cannot stop Corosync while Pacekeeper or DLM is using it; stop them first", Code.BUSY)
 
     def object_to_shutdowns(self) -> None:
         """Make `dispatch` veto requests to shut Corosync down."""

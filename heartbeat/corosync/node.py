@@ -186,9 +186,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
         ring = self._views.ring
         if ring is None:
-            return [("corosync", "its group is not joined yet")]
+            return [("corosync", "process group not joined yet")]
         alone = self._names(tuple(node for node in self._views.ring_nodes if node not in self._views.nodes))
-        waits = f", waited for: {', '.join(awaited)}" if (awaited := self._awaited(now)) else ""
+        waits = f", waiting for {', '.join(awaited)}" if (awaited := self._awaited(now)) else ""
         only = f", only Corosync runs on {', '.join(alone)}" if alone else ""
         return [("corosync", f"ring {ring.representative:x}.{ring.sequence:x}{only}{waits}")]
 
@@ -218,7 +218,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 self._quorum.said(event)
                 return []
             case PeerLinkUp(peer, link) if self._life is Life.BEGINNING:
-                return [CloseLink(peer, link, "this node begins a new life")]
+                return [CloseLink(peer, link, "this node is rejoining the cluster")]
             case PeerLinkUp() | PeerLinkDown() | SegmentReceived():
                 return self._converse(self._delivery.stream(event, now))
             case LastWordHeard(word):
@@ -230,9 +230,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 self._promises.persisted(token)
                 return self._live_if_ready(now) if self._life is Life.BEGINNING else []
             case PersistFailed(reason=reason):
-                return self._end(1, f"the node's state can't be written: {reason}")
+                return self._end(1, f"cannot write the node's state file: {reason}")
             case CorosyncEnded(reason):
-                return self._end(0 if self._life is Life.LEAVING else 1, f"Corosync has ended: {reason}")
+                return self._end(0 if self._life is Life.LEAVING else 1, f"Corosync has exited: {reason}")
             case RingSettings():
                 return self._reconfigured(event, now)
             case Paused(duration_ms):
@@ -254,7 +254,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if name.startswith((DELIVERY_TIMERS, "session.")):
             return self._converse(self._delivery.timer(name, now))
         if name == GOODBYE_TIMER:
-            return [LeaveGroup(), *self._end(0, "this node left the cluster; Corosync did not deliver its goodbye")]
+            return [
+                LeaveGroup(),
+                *self._end(0, "this node left the cluster, but Corosync did not deliver its leave announcement"),
+            ]
         if name == TURN_TIMER and self._life is Life.LIVING and self._has_joined:
             return self._turn(now)
         return []  # `handle` rechecks the awaited nodes after every event
@@ -295,9 +298,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return [JoinGroup(), SetTimer(TURN_TIMER, Milliseconds(now + self._timeouts.keepalive_ms))]
 
     def _paused(self, duration_ms: Milliseconds, now: Milliseconds) -> list[CorosyncEffect]:
-        reason = f"this node did not run for {duration_ms} ms"
+        reason = f"this node was paused for {duration_ms} ms"
         if self._life is Life.LIVING and self._promise.broken_by(duration_ms):
-            return self._reset(f"{reason}, and its watchdog stood still as well")
+            return self._reset(f"{reason}, and so was its watchdog")
         return self._live_anew("node.paused", reason, now)
 
     def _live_anew(self, event: str, reason: str, now: Milliseconds) -> list[CorosyncEffect]:
@@ -309,7 +312,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         had_view = self.view is not None
         self._forget_life()
         self._quorum.left_view()
-        effects += [*self._begin_life(), Note("warning", event, f"{reason}; it begins a new life")]
+        effects += [*self._begin_life(), Note("warning", event, f"{reason}; rejoining the cluster")]
         return [*effects, *self._tell_view_lost(reason, now)] if had_view else effects
 
     def _take_leave(self, now: Milliseconds) -> list[CorosyncEffect]:
@@ -323,7 +326,14 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         nodes = () if mine is None or self._views.is_settled else tuple(set(mine.nodes) & set(self._views.nodes))
         if self.left_running and not self._views.names_only(self._informed, nodes):
             # New members may have installed the proposed view, and would assume that a node that leaves runs nothing.
-            return [LeaveGroup(), *self._end(0, "no goodbye is said: not all can know what is left running here")]
+            return [
+                LeaveGroup(),
+                *self._end(
+                    0,
+                    "exiting without a leave announcement: some nodes do not know that resources are still "
+                    "running here",
+                ),
+            ]
         return [Multicast(Goodbye(self._me)), SetTimer(GOODBYE_TIMER, Milliseconds(now + self._stall_ms))]
 
     # the group
@@ -342,7 +352,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             case GroupChanged():
                 return self._group_changed(event, now)
             case GroupDelivered(message=Unheard(life)) if life == self._me:
-                return self._live_anew("node.dropped", "another node does not listen to this one", now)
+                return self._live_anew("node.dropped", "a peer has excluded this node as unresponsive", now)
             case GroupDelivered(sender, Standing(life)) if self._views.ignores(sender):
                 # Otherwise the sender would continue alone in a quorate ring. Its PID may match a stale group entry.
                 return [Multicast(Unheard(life))]
@@ -353,7 +363,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if self._process is not None and (
             self._process not in change.members or any(each.process == self._process for each in change.left)
         ):
-            return self._live_anew("node.dropped", "Corosync says that this node has left", now)
+            return self._live_anew("node.dropped", "Corosync removed this node from the process group", now)
         effects: list[CorosyncEffect] = []
         for each in change.left:
             life = self._views.life_of(each.process)
@@ -412,11 +422,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         therefore remains.
         """
         if self._process in processes:
-            return self._live_anew("node.dropped", "the others found this node silent", now)
+            return self._live_anew("node.dropped", "the other nodes declared this node unresponsive", now)
         silent = tuple(process for process in processes if self._views.listens_to(process))
         for process in silent:
             self._views.ignore(process, now)
-        text = "{} is in Corosync's group and does not take part: the others go on without it"
+        text = "Removing {} from the membership: it is in the Corosync process group but does not respond"
         names = self._names(tuple(process.node for process in silent))
         return [Note("warning", "peer.silent", text.format(name), {"peer": name}) for name in names]
 
@@ -430,7 +440,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         Rounds thus pause while the ring stalls.
         """
         if now + self._timeouts.keepalive_ms - self._answered_at > self._stall_ms:
-            reason = f"Corosync has delivered nothing of this node for {now - self._answered_at} ms"
+            reason = f"Corosync has not delivered any message from this node for {now - self._answered_at} ms"
             return self._live_anew("node.stalled", reason, now)
         effects: list[CorosyncEffect] = [SetTimer(TURN_TIMER, Milliseconds(now + self._timeouts.keepalive_ms))]
         if not self._turn_ends_with and self._views.ring is not None:
@@ -570,7 +580,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                     effects.append(ToController(effect))
                 case StreamBroken(peer, reason):
                     self._views.renew()
-                    text = f"The view is agreed on anew because of {peer.name}: {reason}"
+                    text = f"Renewing the membership after a communication failure with {peer.name}: {reason}"
                     effects.append(Note("warning", "view.renewed", text, {"peer": peer.name}))
                 case _:
                     effects.append(effect)

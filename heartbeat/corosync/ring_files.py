@@ -67,12 +67,14 @@ def _test_run(conf: bytes) -> list[str]:
         except FileNotFoundError:
             return []
         except subprocess.TimeoutExpired:
-            return [f"'corosync -t' did not end within {_TEST_S:.0f} s: can all names in the file be looked up?"]
+            return [
+                f"'corosync -t' timed out after {_TEST_S:.0f} s; check that all host names in the file can be resolved"
+            ]
     if done.returncode == 0:
         return []
     lines = (done.stdout + done.stderr).decode(errors="replace").replace(file.name, CONF.name).splitlines()
     said = [line.rpartition("] ")[2] for line in lines if "exiting" not in line]
-    return list(dict.fromkeys(said)) or [f"'corosync -t' ended with {done.returncode}"]
+    return list(dict.fromkeys(said)) or [f"'corosync -t' exited with status {done.returncode}"]
 
 
 def put(change: PutRingFiles, node: str, lock: KeyLock, *, trial: bool) -> tuple[str, ...]:
@@ -83,15 +85,18 @@ def put(change: PutRingFiles, node: str, lock: KeyLock, *, trial: bool) -> tuple
     try:
         new = parse(decoded(change.conf))
         if mark_of(parse(read_conf(CONF))) not in (change.replaces, mark_of(new)):
-            return (f"its {CONF} is another one: 'crm corosync diff' shows how, 'crm corosync push' makes all alike",)
+            return (
+                f"{CONF} differs on this node: run 'crm corosync diff' to compare the copies and 'crm "
+                "corosync push' to synchronise them",
+            )
         box = next((box.content for box in change.boxes if box.node == node), None)
         if change.boxes and box is None:
-            return ("the new key was not locked for this node",)
+            return ("the request contains no copy of the new key for this node",)
         key = None if box is None else lock.open(box)
         if change.leaving and change.leaving == within(_own_id):
             return ()  # the leaving node must stay listed in its own file until it stops
         if trial:
-            return tuple(f"Corosync would not take the file: {line}" for line in objections(change.conf))
+            return tuple(f"Corosync would reject the file: {line}" for line in objections(change.conf))
         if key is not None:
             replace_file(key_file(new), key, 0o400)
         replace_file(CONF, change.conf)
@@ -139,7 +144,7 @@ def ring_now() -> RingNow:
     except BadConf as error:
         root, trouble = None, error.at(CONF)
     except OSError as error:
-        root, trouble = None, f"{CONF} can't be read: {error.strerror}"
+        root, trouble = None, f"cannot read {CONF}: {error.strerror}"
     try:
         now = within(lambda: _asked(root))
     except CorosyncError as error:
@@ -152,7 +157,7 @@ def ring_now() -> RingNow:
 def _defects(root: Section) -> str:
     quorum = read_quorum(root)
     if quorum.startup_errors:
-        return f"Corosync will not start again with its {CONF}: {'; '.join(quorum.startup_errors)}"
+        return f"Corosync cannot restart with the current {CONF}: {'; '.join(quorum.startup_errors)}"
     return quorum.hazard
 
 

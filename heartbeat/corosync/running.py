@@ -86,7 +86,11 @@ def settings_of(keys: Mapping[str, Value], local: int, name: str) -> RingSetting
     nodes = _usable_nodes(keys)
     own = next((node.name for node in nodes if node.id == local), None)
     if own != name:
-        listed = f"the running Corosync is {own}" if own else "the running Corosync is not in its own nodelist"
+        listed = (
+            (f"Corosync identifies this node as {own}")
+            if own
+            else "this node is not in the running Corosync's nodelist"
+        )
         raise RingUnusable(listed, f"'name: {name}', as `uname -n` prints it, for nodeid {local}")
     token, consensus = (int(keys[f"runtime.config.totem.{time}"]) for time in ("token", "consensus"))
     try:
@@ -119,14 +123,14 @@ def check_file(root: Section, name: str) -> None:
     names = [_name(entry) for entry in _entries(keys)]
     _check_provider(keys)
     if name not in names:
-        expected = f"a node with 'name: {name}', as `uname -n` prints it; listed are {', '.join(names) or 'none'}"
+        expected = f"a node with 'name: {name}', as `uname -n` prints it (listed nodes: {', '.join(names) or 'none'})"
         raise RingUnusable("this machine is not in nodelist", expected)
 
 
 def _check_provider(keys: Mapping[str, Value]) -> None:
     if keys.get("quorum.provider") != PROVIDER:
-        expected = f"'provider: {PROVIDER}' in the section quorum"
-        raise RingUnusable("nobody counts votes, so each half of a split would go on", expected)
+        expected = f"'provider: {PROVIDER}' in the quorum section"
+        raise RingUnusable("votequorum is not enabled, so a network partition would cause split brain", expected)
 
 
 def _usable_nodes(keys: Mapping[str, Value]) -> tuple[RingNode, ...]:
@@ -134,7 +138,7 @@ def _usable_nodes(keys: Mapping[str, Value]) -> tuple[RingNode, ...]:
     nodes = tuple(map(_node, _entries(keys)))
     names = [node.name.lower() for node in nodes]
     if twice := [node.name for node in nodes if names.count(node.name.lower()) > 1]:
-        raise RingUnusable(f"two nodes have the name {twice[0]}", "each node once in nodelist")
+        raise RingUnusable(f"two nodes have the name {twice[0]}", "unique names in nodelist")
     return nodes
 
 
@@ -161,11 +165,11 @@ def _name(entry: Mapping[str, Value]) -> str:
 def _node(entry: Mapping[str, Value]) -> RingNode:
     name = _name(entry)
     if "nodeid" not in entry:
-        raise RingUnusable(f"the node {name or entry.get('ring0_addr')!s} has no nodeid", "one for each node")
+        raise RingUnusable(f"the node {name or entry.get('ring0_addr')!s} has no nodeid", "a nodeid for each node")
     number = int(entry["nodeid"])
     if not name:
-        raise RingUnusable(f"the node {number} has no name", "'name:' with what `uname -n` prints there")
+        raise RingUnusable(f"the node {number} has no name", "a 'name:' entry with that node's `uname -n` name")
     try:
         return RingNode(number, ha_cf_values.node_name(name))
     except ha_cf_values.BadValue as error:
-        raise RingUnusable(f"the node {number} has the name {name!r}", error.expected) from None
+        raise RingUnusable(f"node {number} has the invalid name {name!r}", error.expected) from None

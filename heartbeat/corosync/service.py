@@ -59,10 +59,10 @@ def obstacle(node: str) -> str:
     except BadConf as error:
         return error.at(CONF)
     except FileNotFoundError:
-        return f"{CONF} is missing: 'crm cluster init --engine corosync' or 'crm cluster join' writes it"
+        return f"{CONF} is missing: create it with 'crm cluster init --engine corosync' or 'crm cluster join'"
     except (OSError, RingUnusable) as error:
         return str(error)
-    return f"Corosync does not take {CONF}: {'; '.join(said)}" if said else ""
+    return f"Corosync rejects {CONF}: {'; '.join(said)}" if said else ""
 
 
 def start_for(node: str) -> None:
@@ -85,9 +85,9 @@ def start() -> None:
     """Start Corosync and wait until it responds. Raises CorosyncError."""
     if by_systemd.has_unit(UNIT):
         if reason := by_systemd.order("start", UNIT):
-            raise CorosyncError(f"Corosync does not start: {reason}")
+            raise CorosyncError(f"Corosync failed to start: {reason}")
         if not is_running():
-            raise CorosyncError(f"Corosync does not run although it was started: 'systemctl status {UNIT}' says why")
+            raise CorosyncError(f"Corosync was started but is not running; run 'systemctl status {UNIT}' for details")
         return
     # Use -f, because in the background Corosync reports success before it has opened anything. Keep SIGPIPE ignored,
     # because Corosync still writes to standard error after this process closes the pipe.
@@ -117,7 +117,7 @@ def _await_answer(process: subprocess.Popen[bytes], said: int) -> None:
             return
         elif has_ended:
             why = _trouble(text.decode(errors="replace"))
-            raise CorosyncError(f"Corosync does not start (exit code {process.returncode}): {why}")
+            raise CorosyncError(f"Corosync failed to start (exit code {process.returncode}): {why}")
     process.kill()
     process.wait()
     raise CorosyncError(f"Corosync did not answer within {START_S_MAX:g} s and was killed; see its log")
@@ -127,7 +127,7 @@ def stop() -> None:
     """Stop Corosync and wait for it to exit. Pacekeeper must be stopped first. Raises CorosyncError."""
     if by_systemd.look(UNIT).main_pid:
         if reason := by_systemd.order("stop", UNIT):
-            raise CorosyncError(f"Corosync does not stop: {reason}")
+            raise CorosyncError(f"Corosync failed to stop: {reason}")
         return
 
     def ask() -> None:
@@ -140,7 +140,7 @@ def stop() -> None:
     try:
         within(ask)
         if process is not None and not select.select([process], [], [], STOP_S_MAX)[0]:
-            raise CorosyncError(f"Corosync did not end within {STOP_S_MAX:g} s; see its log")
+            raise CorosyncError(f"Corosync did not exit within {STOP_S_MAX:g} s; see its log")
     except NotRunning:
         pass
     finally:
@@ -157,4 +157,4 @@ def _program() -> str:
 
 def _trouble(said: str) -> str:
     lines = [line.strip() for line in said.splitlines() if line.strip() and not _ROUTINE.search(line)]
-    return "; ".join(lines[-_LINES_TOLD:]) or "its log says why"
+    return "; ".join(lines[-_LINES_TOLD:]) or "see its log"

@@ -102,10 +102,10 @@ class DatagramOpener:
         number, member, salt, sequence, header = _parse(data)
         key = self._keys.keys.get(number)
         if key is None:
-            raise DatagramRefused(f"sealed with key {number}, which is not in authkeys")
+            raise DatagramRefused(f"signed with key {number}, which is not in authkeys")
         known = self._senders.get(member.name)
         if known is not None and member.generation < known.member.generation:
-            raise DatagramRefused(f"of an earlier life of {member.name}")
+            raise DatagramRefused(f"sent before {member.name} last restarted")
         same = known if known is not None and known.is_life(member, salt, number) else None
         seal = same.seal if same is not None else derive_seal(key, _context(member, salt))
         try:
@@ -115,13 +115,13 @@ class DatagramOpener:
         if same is None:
             same = self._admit(known, member, salt, number, seal)
         if not same.window(link).take(sequence):
-            raise DatagramRefused(f"seen before, or too late, from {member.name}")
+            raise DatagramRefused(f"duplicate or outdated packet from {member.name}")
         return OpenedDatagram(member, payload, repeated=not same.overall.take(sequence))
 
     def _admit(self, known: "_Sender | None", member: Member, salt: bytes, number: int, seal: Seal) -> "_Sender":
         """Register a sender after the first authenticated datagram of an incarnation, or the first with a new key."""
         if known is not None and member == known.member and salt != known.salt:
-            raise DatagramRefused(f"of another life of {member.name} with the same generation")
+            raise DatagramRefused(f"two different senders use the name {member.name} and the same generation")
         if known is not None and member == known.member:
             known.number, known.seal = number, seal  # the sender switched keys; its sequence numbers continue
             return known
@@ -183,8 +183,8 @@ def _parse(data: bytes) -> tuple[int, Member, bytes, int, bytes]:
         name = data[_PREFIX.size : _PREFIX.size + length].decode("utf-8")
         generation, salt, sequence = _LIFE.unpack_from(data, _PREFIX.size + length)
     except (struct.error, UnicodeDecodeError):
-        raise DatagramRefused("not a datagram of this kind of cluster") from None
+        raise DatagramRefused("not a Pacekeeper datagram") from None
     if magic != _MAGIC or not name or len(data) > DATAGRAM_BYTES_MAX:
-        raise DatagramRefused("not a datagram of this kind of cluster")
+        raise DatagramRefused("not a Pacekeeper datagram")
     header = data[: _PREFIX.size + length + _LIFE.size]
     return number, Member(name, generation), salt, sequence, header

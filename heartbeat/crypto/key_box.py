@@ -52,7 +52,9 @@ class KeyLock:
             shared = self._private.exchange(X25519PublicKey.from_public_bytes(public))
             return AESGCM(_box_key(shared, public, self._public)).decrypt(_NONCE, sealed, None)
         except (InvalidTag, ValueError):
-            raise BadBox("the key was locked for another start of this node") from None
+            raise BadBox(
+                "cannot decrypt the new key: this node has restarted since the key was encrypted for it"
+            ) from None
 
     def show(self, keys: AuthKeys) -> Keys:
         """Return the fingerprints of this node's cluster keys, and its public key."""

@@ -48,7 +48,7 @@ from ipc.units import Milliseconds
 class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
     """The daemon of the native cluster stack, which communicates over the links in ha.cf."""
 
-    PAUSE_ADVICE = "'crm cluster timing' says which deadtime is safe"
+    PAUSE_ADVICE = "run 'crm cluster timing' to find a safe deadtime"
 
     def __init__(
         self,
@@ -185,7 +185,7 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
                 return  # this node's own multicast or broadcast packet
             packet = self._packets.read(opened.sender.name, opened.payload)
             if packet.sender != opened.sender:
-                raise DatagramRefused(f"{opened.sender.name} speaks for {packet.sender.name}")
+                raise DatagramRefused(f"a packet signed by {opened.sender.name} claims to be from {packet.sender.name}")
         except (DatagramRefused, msgspec.MsgspecError) as error:
             self._count_refusal(with_port(*source), str(error))
             return

@@ -58,7 +58,7 @@ _decode = msgpack_decoder(GroupMessage)
 class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
     """The heartbeat daemon of a node that uses Corosync as its cluster stack."""
 
-    PAUSE_ADVICE = "a longer token in corosync.conf allows for more"
+    PAUSE_ADVICE = "increase totem.token in corosync.conf to tolerate longer pauses"
 
     def __init__(
         self,
@@ -162,14 +162,14 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         try:
             self.give(GroupDelivered(sender, _decode(data)))
         except msgspec.MsgspecError as error:
-            self._refuse(sender, f"what it says in Corosync's group is not understood: {str(error)[:200]!a}")
+            self._refuse(sender, f"malformed message in the Corosync process group: {str(error)[:200]!a}")
 
     def _last_word(self, speaker: Process, data: bytes) -> None:
         try:
             opened = self._keys.open(data, LAST_WORDS_GROUP)
             word = from_msgpack(opened.payload, LastWord)
             if word.sender != opened.sender:
-                raise DatagramRefused(f"{opened.sender.name} speaks for {word.sender.name}")
+                raise DatagramRefused(f"a packet signed by {opened.sender.name} claims to be from {word.sender.name}")
         except (DatagramRefused, msgspec.MsgspecError) as error:
             self._refuse(speaker, str(error))
             return
@@ -200,7 +200,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
     def _reloaded(self, ring: Ring | RingUnusable) -> None:
         self._look_again()
         if isinstance(ring, RingUnusable):
-            self.note(Note("error", "config.refused", f"{ring}; the node goes on with the list that it had"))
+            self.note(Note("error", "config.refused", f"{ring}; keeping the previous node list"))
             return
         if ring == self._ring:
             return
@@ -212,7 +212,10 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         self._take_addresses()
         self._listen(list(self._links.links.values()))
         self.give(ring.settings)
-        text = f"Corosync goes on with {', '.join(self._config.nodes)}, lost after {self._config.deadtime} ms"
+        text = (
+            f"Corosync configuration reloaded: nodes {', '.join(self._config.nodes)}; deadtime "
+            f"{self._config.deadtime} ms"
+        )
         self.note(Note("notice", "config.taken", text))
 
     def _take_addresses(self) -> None:
@@ -274,7 +277,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         if self._group.waiting_bytes <= self._waiting_max:
             self._group.send(_encode(message))
             return
-        text = f"More than {self._waiting_max} bytes wait for Corosync to take them: this node leaves its group"
+        text = f"Leaving the Corosync process group: the send queue exceeds {self._waiting_max} bytes"
         self.note(Note("error", "group.overrun", text))
         self._leave_group()
         self.give(GroupChanged(()))

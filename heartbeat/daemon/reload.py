@@ -95,7 +95,7 @@ def read_again(
     if checked.config is None or checked.keys is None:
         return FilesTaken(take.number, ok=False, problems=checked.lines, severities=checked.severities)
     if checked.config.engine != running.config.engine:
-        text = f"engine {checked.config.engine}: this node runs on {running.config.engine} until it is stopped"
+        text = f"cannot switch to engine {checked.config.engine} while this node runs on {running.config.engine}"
         return FilesTaken(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {text}",))
     answer = _answer(take, running, checked, checked.config, checked.keys, lock)
     if take.trial:
@@ -142,8 +142,8 @@ def _restart_risks(running: FilesInForce, file: HaConfig) -> Iterator[str]:
         staying = remaining(running.links, file.links)
         if lost := {name for _, name in heard} - {name for link, name in heard if link in staying}:
             yield (
-                f"ha.cf on {running.node} has none of the links on which it hears {', '.join(sorted(lost))}: "
-                "add the new links on all nodes and reload them first"
+                f"ha.cf on {running.node} has none of the links that currently connect it to "
+                f"{', '.join(sorted(lost))}: add the new links on all nodes and reload them first"
             )
     if file.watchdog is None and kept(running.directories.run):
         yield (
@@ -161,9 +161,11 @@ def _changed(change: FileChange, running: FilesInForce, lock: KeyLock) -> Mappin
             return {}  # with Corosync, ha.cf does not list the nodes
         if isinstance(change, MoveAddress | SetTimes | MeasureTimes):
             what = "addresses" if isinstance(change, MoveAddress) else "times"
-            raise CannotChange(f"with engine corosync the {what} are those of corosync.conf: 'crm corosync' changes it")
+            raise CannotChange(
+                f"with engine corosync, the {what} are set in corosync.conf; change them with 'crm corosync'"
+            )
     if isinstance(change, PutRingFiles):
-        raise CannotChange("Corosync is not the engine of this node")
+        raise CannotChange("this node does not use Corosync")
     if isinstance(change, MeasureTimes):
         return {}
     if isinstance(change, AddNode | RemoveNode | MoveAddress | SetTimes):
@@ -202,7 +204,8 @@ def _times(change: SetTimes, config: HaConfig) -> dict[str, int]:
     bound = {"watchdog": config.watchdog, "arbiter": config.arbiter, "ping": config.ping}
     if names := [name for name, value in bound.items() if value]:
         raise CannotChange(
-            f"what {names[0]} promises rests on the times: stop the cluster, and change them in ha.cf on each node"
+            f"timeouts cannot be changed safely at runtime while '{names[0]}' is configured: stop the "
+            "cluster and edit ha.cf on each node"
         )
     keepalive, deadtime = change.keepalive_ms, change.deadtime_ms
     warntime = deadtime // 2 if deadtime // 2 > keepalive else (keepalive + deadtime) // 2
@@ -232,7 +235,7 @@ def changed_keys(
         case AddKey(number, boxes):
             box = next((box.content for box in boxes if box.node == node), None)
             if box is None:
-                raise CannotChange(f"key {number} was not locked for this node")
+                raise CannotChange(f"the request contains no copy of key {number} for this node")
             return authkeys_editing.with_key(data, keys, number, lock.open(box))
         case SealWith(number):
             return authkeys_editing.sealing_with(data, keys, number)

@@ -315,7 +315,9 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         for text in worded(answer):
             self.note(Note(level, "config.taken" if answer.ok else "config.refused", text))
         if answer.ok and take.change == RemoveNode(self._place.name, ends=True):
-            self.note(Note("notice", "node.removed", "this node was taken out of the cluster: it stops for good"))
+            self.note(
+                Note("notice", "node.removed", "this node was removed from the cluster and is stopping permanently")
+            )
             self._children.run_apart(FAREWELL)
         return answer
 
@@ -380,8 +382,8 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         elif gap > deadtime // 2 and (gap > self._pause_told[1] or now > self._pause_told[0] + PAUSES_TOLD_MS):
             self._pause_told = now, gap
             text = (
-                f"{self._place.name} stood still for up to {gap} ms, and is lost after {deadtime} ms: "
-                f"{self.PAUSE_ADVICE}"
+                f"{self._place.name} was paused for up to {gap} ms, and a node is declared lost after "
+                f"{deadtime} ms: {self.PAUSE_ADVICE}"
             )
             self.note(Note("warning", "node.long_pause", text, {"duration_ms": int(gap)}))
             self._control.to_controller(LongPause(text))
@@ -406,7 +408,13 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
             try:
                 await self._streams.listen(links)
             except OSError as error:
-                self.note(Note("warning", "stream.no_listener", f"Streams can't come in on every link: {error}"))
+                self.note(
+                    Note(
+                        "warning",
+                        "stream.no_listener",
+                        f"Cannot listen for TCP connections on at least one link: {error}",
+                    )
+                )
 
         self._listening = asyncio.get_running_loop().create_task(listen())
 
@@ -420,7 +428,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         if error is None or isinstance(error, OSError | asyncio.CancelledError):
             self.note(Note("warning", "shell.trouble", text))
             return
-        self.note(Note("critical", "shell.mistake", f"heartbeat ends because of a mistake in it: {text}"))
+        self.note(Note("critical", "shell.mistake", f"heartbeat is exiting because of an internal error: {text}"))
         self._log.close()
         traceback.print_exception(error)
         os._exit(MISTAKE)
@@ -449,7 +457,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         gives_way = gives_way and not self._had_quorum and not (self._place.directories.run / CHANGING).exists()
         if gives_way and name in self._config.nodes and not self._gives_way:
             self._gives_way = True
-            text = f"{reason}: this node stops; all nodes of a cluster need the same engine in ha.cf"
+            text = f"{reason}. Stopping this node; set the same engine in ha.cf on all nodes"
             self.note(Note("critical", "engine.other", text, {"peer": name}))
             self.give(StopNodeAsked(reason))
 

@@ -30,7 +30,7 @@ class StateUnreadable(ValueError):
 
     def __init__(self, path: Path, reason: str) -> None:
         super().__init__(
-            f"{path}: {reason}; expected a state that heartbeat wrote. Restore the file from a backup, or remove it "
+            f"{path}: the state file is corrupt ({reason}). Restore the file from a backup, or remove it "
             "when no other node of the cluster is running"
         )
         self.path = path

@@ -62,7 +62,11 @@ class TimeMeter:
         except FileNotFoundError:
             return
         except (OSError, msgspec.MsgspecError) as error:
-            self._note(Note("warning", "times.unread", f"{self._path} can't be read, measuring begins anew: {error}"))
+            self._note(
+                Note(
+                    "warning", "times.unread", f"Cannot read {self._path}; restarting the timing measurements: {error}"
+                )
+            )
         self.switch(on=True)
 
     def switch(self, *, on: bool) -> None:
@@ -121,4 +125,4 @@ class TimeMeter:
                 else:
                     await asyncio.to_thread(replace_file, self._path, msgspec.json.encode(self._days))
             except OSError as error:
-                self._note(Note("info", "times.unkept", f"{self._path} can't be written: {error.strerror}"))
+                self._note(Note("info", "times.unkept", f"Cannot write {self._path}: {error.strerror}"))

@@ -87,11 +87,11 @@ class Watchdog:
         found = []
         options = self._options()
         if options & _ALARMONLY:
-            found.append("it raises an alarm and does not reboot this machine")
+            found.append("it only raises an alarm and does not reboot this machine")
         if options and not options & _MAGICCLOSE:
-            found.append("it stops when heartbeat dies, and reboots this machine only when heartbeat hangs")
+            found.append("it reboots this machine if heartbeat hangs, but not if heartbeat crashes")
         if self._attribute("nowayout") == "1":
-            found.append("it can't be stopped (nowayout): this machine reboots after `heartbeat stop`, too")
+            found.append("it cannot be disarmed (nowayout), so this machine reboots even after `heartbeat stop`")
         return found
 
     def feed(self) -> None:
@@ -145,7 +145,7 @@ def arm(device: str, silence_ms: int, takeover_ms: int) -> tuple[Watchdog | None
     try:
         watchdog = Watchdog(device)
     except OSError as error:
-        text = f"The watchdog {device} is not armed: {error.strerror}; a node that hangs is not rebooted"
+        text = f"The watchdog {device} is not armed: {error.strerror}. This node will not be rebooted if it hangs"
         return None, [Note("error", "watchdog.refused", text)]
     timeout_s = watchdog.set_timeout(watchdog_timeout_ms(silence_ms) // 1000)
     within = "" if timeout_s is None else f" within {timeout_s} s"
@@ -154,9 +154,9 @@ def arm(device: str, silence_ms: int, takeover_ms: int) -> tuple[Watchdog | None
     taken_over_s = watchdog_timeout_ms(takeover_ms) // 1000
     if timeout_s is not None and timeout_s > taken_over_s:
         text = (
-            f"The watchdog {device} can't be set to less than {timeout_s} s, and without fencing the others take over "
-            f"after {taken_over_s} s: what runs here can be active twice in between. Fence, or let deadtime and "
-            f"stop-grace together be {timeout_s} s"
+            f"The watchdog {device} has a minimum timeout of {timeout_s} s, but without fencing, "
+            f"failover begins after {taken_over_s} s. Resources could run on two nodes in between. "
+            f"Configure fencing, or increase deadtime plus stop-grace to {timeout_s} s"
         )
         notes.append(Note("error", "watchdog.too_slow", text))
     notes += [

@@ -54,10 +54,13 @@ class WatchdogFeeder:
         time_ms = kept(self._run)
         if not time_ms:
             return
-        text = f"An earlier heartbeat died, and the others count on a reset: waiting {time_ms} ms for the watchdog"
+        text = (
+            "The previous heartbeat daemon crashed, and the other nodes expect this node to reset. Waiting "
+            f"{time_ms} ms for the watchdog"
+        )
         self._note(Note("critical", "watchdog.awaited", text))
         await asyncio.sleep(time_ms / 1000 + FEED_S)
-        text = "The watchdog did not reset this machine: it is not relied on again"
+        text = "The watchdog did not reset this machine and will no longer be used for fencing"
         self._note(Note("error", "watchdog.broken", text))
         keep(self._run, FAILED)
 
@@ -92,8 +95,11 @@ class WatchdogFeeder:
             return
         if self._node.keeps_watchdog:
             left, awaited = ", ".join(self._node.left_running), ", ".join(self._node.awaited)
-            what = f"{left} runs on" if left else f"{awaited} may still migrate here"
-            text = f"The watchdog resets this machine: the others count on that, and can't know that {what}"
+            what = f"{left} is still running here" if left else f"{awaited} may still migrate here"
+            text = (
+                "The watchdog will reset this machine, because other nodes rely on the reset and do not "
+                f"know that {what}"
+            )
             self._note(Note("critical", "watchdog.kept", text))
         else:
             self._watchdog.disarm()
@@ -114,7 +120,10 @@ class WatchdogFeeder:
         before = boot_clock()
         may_feed = self._node.may_feed_watchdog(before)
         if not may_feed and not self._unfed:
-            text = "This node does not hear enough others, which may go on without it: its watchdog is not fed"
+            text = (
+                "No longer feeding the watchdog: this node has lost contact with the majority, which may "
+                "start its resources"
+            )
             self._note(Note("error", "watchdog.unfed", text))
         self._unfed = not may_feed
         try:
@@ -122,10 +131,14 @@ class WatchdogFeeder:
                 watchdog.feed()
                 self._retime(watchdog)
         except OSError as error:
-            self._note(Note("error", "watchdog.failed", f"{watchdog.device} can't be fed: {error.strerror}"))
+            self._note(
+                Note("error", "watchdog.failed", f"Cannot feed the watchdog {watchdog.device}: {error.strerror}")
+            )
         after = boot_clock()
         if may_feed and after - before > FEED_S * 1000 and not self._node.may_feed_watchdog(after):
-            self._reboot("this process stood still while it fed the watchdog, and the others may have gone on")
+            self._reboot(
+                "heartbeat was paused while feeding the watchdog, and the other nodes may have begun a failover"
+            )
         self._timer = asyncio.get_running_loop().call_later(FEED_S, self._feed, watchdog)
 
     def _retime(self, watchdog: Watchdog) -> None:
