@@ -1,4 +1,4 @@
-"""A cluster that runs: its document and state over one connection, for all who see the same of it."""
+"""Follows the CIB and state of a running cluster over one connection, shared by viewers with the same permissions."""
 
 from __future__ import annotations
 
@@ -61,22 +61,22 @@ from pengine.explain.service_values import Service
 from pengine.local_zone import zone_here
 
 TICK_S = 5.0
-"""How often the controller is asked whether it is there."""
+"""The interval between liveness checks of the controller."""
 LOST_S = 12.0
-"""After so long without an answer what is known is old."""
+"""The time without a response after which the data is considered stale."""
 BEGIN_TURNS = 240
 PAUSES_S = (0.0, 1.0, 2.0, 4.0, 5.0)
-"""Before it is tried again to connect. At first at once: it may be only that who connected has logged out."""
+"""The delays between reconnection attempts. The first is immediate, because a logout also closes the connection."""
 OLDEST_S = 10
-"""What depends on the time alone, as failures that are forgotten, is looked at again after so long."""
+"""The maximum age of a snapshot. Some state, such as failure expiry, changes with time alone."""
 LASTS_S = 5.0
-"""A connection that has lasted so long was a good one."""
+"""A connection that lasts this long resets the reconnection delay."""
 WAITING_MAX = 200
-"""More changes are not kept until somebody looks."""
+"""The number of queued CIB patches above which they are applied even if no page needs them."""
 OUTLINE_S = 1.0
-"""How often a large cluster is asked for its outline, for as long as nobody needs all of it."""
+"""The polling interval for the summary of a large cluster, until a page needs the full CIB."""
 INCIDENTS_KEPT, INCIDENTS_S = 5, 30 * 86400
-"""So many of the last ones are at hand, and none that is older."""
+"""The number and maximum age of the incidents cached for the Status page."""
 WITNESSES = 3
 JOIN_S = 60.0
 FIRST_HEALTH_S = 2.0
@@ -86,20 +86,20 @@ _SUBSCRIPTION, _STATE, _FENCING, _DOCUMENT, _MESSAGING, _OUTLINE, _OTHERS = rang
 
 
 class Connector(Protocol):
-    """Makes connections that act for whoever looks."""
+    """Opens controller connections on behalf of logged-in viewers."""
 
     async def connect(self) -> socket.socket:
-        """As soon as somebody looks. Raises Failure."""
+        """Wait until a viewer is logged in, then connect as that user. Raises Failure."""
 
     async def has_left(self) -> bool:
-        """Whether it was no fault that the last one has ended: whoever it was made for has logged out."""
+        """Return whether the last connection ended because its user logged out."""
 
 
 class ClusterFeed:
-    """Keeps up with a cluster for as long as `run` does. It is a `ClusterOrigin`, which the engine reads."""
+    """A `ClusterOrigin` that tracks a live cluster while `run` is active."""
 
     backend = None
-    """Each order gets a connection of its own, which acts for whoever gave it."""
+    """There is no shared backend, because each action uses its own connection with the requester's permissions."""
 
     def __init__(self, node: str, connector: Connector, engine: Engine) -> None:
         self._node, self._connector, self._engine = node, connector, engine
@@ -107,7 +107,7 @@ class ClusterFeed:
         self.news = self._sent.news
         self._begun = secrets.token_hex(4)
         self._shown = -1
-        """The number up to which the last reading knows everything."""
+        """The number of the last change included in the latest snapshot."""
         self._loop = asyncio.get_running_loop()
         self._state: ClusterState | None = None
         self._fencing: FenceRecords | None = None
@@ -117,23 +117,26 @@ class ClusterFeed:
         self._seen = 0
         self._trouble, self._rc = "the cluster has not answered yet", exit_codes.DISCONNECT
         self._reading: asyncio.Future[bool] | None = None
-        """Of a large document."""
+        """The background task that parses a large CIB."""
         self._known = asyncio.Event()
-        """Set once there is something to show, or a reason why not."""
+        """Set when there is either data or an error to display."""
         self._looked = asyncio.Event()
-        """For whom the answer was no, it is asked again only when he looks: each no is logged."""
+        """Set on each page view.
+
+        A denied subscription is retried only then, because the controller logs every denial.
+        """
         self._changes = asyncio.Condition()
         self.number = 0
-        """Of changes."""
+        """The number of changes received."""
         self._outline: Outline | None = None
-        """Of a large cluster, until its document is read."""
+        """The summary of a large cluster, used until its full CIB has been read."""
         self._is_wanted = self._is_subscribed = False
-        """Of the whole document."""
+        """Whether the full CIB is needed, and whether it has been subscribed to."""
         self.is_part = False
-        """Whether access lists may hide something of it."""
+        """Whether an ACL may hide part of the CIB."""
         self._incidents: tuple[Incident, ...] = ()
         self._has_changed = asyncio.Event()
-        """Since they were asked for."""
+        """Set if the cluster has changed since incidents were last fetched."""
         self._checked: tuple[Finding, ...] = (not_run("the DC has not answered yet"),)
         self._diverged: tuple[Divergence, ...] = ()
         self._has_health = asyncio.Event()
@@ -150,28 +153,28 @@ class ClusterFeed:
         return Contact(node, self._seen, is_lost, trouble, state, news, self._messaging, self._incidents)
 
     async def account(self, node: str, since_ms: int) -> NodeIncidents | str:
-        """What a member has kept of incidents, or why that can't be had."""
+        """Return a member's incident records, or an error message."""
         answer = await self._answer(lambda number: ReadIncidents(number, node, since_ms))
         assert isinstance(answer, Output | Failed)
         return answer.text if isinstance(answer, Failed) else account_in(answer.out)
 
     @property
     def members(self) -> tuple[str, ...]:
-        """As the controller said last."""
+        """Return the members that the controller last reported."""
         return self._state.members if self._state is not None else ()
 
     async def last_check(self, node: str) -> FencingChecked | None:
-        """What the fencing devices have answered a member last; None: it does not tell."""
+        """Return the result of a member's last fence device test, or None if it is unavailable."""
         answer = await self._answer(lambda number: CheckFencing(number, node, last=True))
         return answer if isinstance(answer, FencingChecked) else None
 
     async def last_drill(self, node: str) -> Drilled | None:
-        """The last nightly drill that a member knows of."""
+        """Return the result of the last nightly drill known to a member."""
         answer = await self._answer(lambda number: ReadIncidents(number, node, LAST_DRILL))
         return drilled_in_answer(answer.out) if isinstance(answer, Output) else None
 
     async def disks(self) -> Disks | None:
-        """What sbd and DRBD say on this node; None: the controller does not tell."""
+        """Return this node's SBD and DRBD status, or None if it is unavailable."""
         answer = await self._answer(AskDisks)
         return answer if isinstance(answer, Disks) else None
 
@@ -189,8 +192,9 @@ class ClusterFeed:
             del self._awaited[number]
 
     async def begin(self) -> None:
-        """Wait until there is something to show, or a reason why there is not."""
-        for _ in range(BEGIN_TURNS):  # a console gives way to all else on a busy machine: that time does not count
+        """Wait, for a limited time, until there is data or an error to display."""
+        # Use short waits, so that CPU starvation of this low-priority process does not use up the timeout.
+        for _ in range(BEGIN_TURNS):
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._known.wait(), LOST_S / BEGIN_TURNS)
                 break
@@ -200,16 +204,16 @@ class ClusterFeed:
             self._has_health.set()
 
     async def until(self, holds: Callable[[], bool]) -> None:
-        """Return once something holds that only a change can bring about."""
+        """Wait until the predicate `holds` is true, checking it after each cluster change."""
         async with self._changes:
             await self._changes.wait_for(holds)
 
     async def tells(self, count: int) -> None:
-        """Return once there are more news than so many."""
+        """Wait until there are more than `count` events."""
         await self.until(lambda: self.news.count != count)
 
     async def run(self) -> None:
-        """Follow the cluster until cancelled, however often it goes away."""
+        """Follow the cluster until cancelled, reconnecting whenever the connection is lost."""
         attempt = 0
         while True:
             began = math.inf
@@ -221,7 +225,7 @@ class ClusterFeed:
                 self._trouble, self._rc = error.text, error.rc
             self._connection = None
             if await self._connector.has_left():
-                self._known.clear()  # whoever comes now waits for the next connection
+                self._known.clear()  # New requests wait for the next connection.
                 attempt = 0
             elif self._loop.time() - began > LASTS_S:
                 attempt = 0
@@ -235,11 +239,11 @@ class ClusterFeed:
             attempt += 1
 
     async def _follow(self, connected: socket.socket) -> None:
-        """Until the connection ends. Raises Failure with the reason."""
+        """Process replies until the connection ends, then raise Failure with the reason."""
         connected.setblocking(False)
         reader, writer = await asyncio.open_unix_connection(sock=connected)
         connection = self._connection = unix.Connection(reader, writer)
-        self._is_asking = False  # what the connection before was asked is not answered any more
+        self._is_asking = False  # Requests on the previous connection will never be answered.
         self._is_subscribed = False
         pollers = (self._ask_again, self._ask_outlines, self._learn_incidents, self._poll_health)
         asking = [asyncio.create_task(each()) for each in pollers]
@@ -260,12 +264,12 @@ class ClusterFeed:
             for task in asking:
                 task.cancel()
             with contextlib.suppress(OSError):
-                # The privileged process has the same socket: closing it here would not end it.
+                # The privileged process also holds this socket, so close() alone would not end the connection.
                 writer.get_extra_info("socket").shutdown(socket.SHUT_RDWR)
             connection.close()
 
     def _take(self, payload: bytes) -> bool:
-        """Keep what an answer says; returns whether it is news. Raises Failure where the subscription was refused."""
+        """Store a reply and return whether it changed anything. Raise Failure if the subscription was rejected."""
         match reply := decode_reply(payload):
             case CibContent() | CibChanged():
                 self._sent.take(reply, self._seen)
@@ -319,11 +323,14 @@ class ClusterFeed:
             self._ask(Subscribe(_SUBSCRIPTION))
 
     async def _learn_incidents(self) -> None:
-        """From several members: this node has not seen those in which it was down itself."""
+        """Fetch incidents after each change.
+
+        Several members are queried, because a node has no record of its own downtime.
+        """
         while True:
             await self._has_changed.wait()
             self._has_changed.clear()
-            for _ in range(2):  # a node writes one a while after the last change
+            for _ in range(2):  # Nodes record an incident some time after its last change.
                 await self._ask_incidents()
                 await asyncio.sleep(TICK_S)
 
@@ -364,7 +371,7 @@ class ClusterFeed:
         return report.is_pending
 
     async def _ask_outlines(self) -> None:
-        """The first answer says whether the cluster is large."""
+        """Poll the cluster summary until the full CIB is needed. The first reply shows whether the cluster is large."""
         while self._sent.followed is None and (self._outline is not None or not self._is_wanted):
             self._ask(AskClusterState(_STATE))
             self._ask(AskOutline(_OUTLINE, self._outline.stamp if self._outline is not None else ""))
@@ -376,18 +383,18 @@ class ClusterFeed:
             self._connection.send(encode(request))
 
     def _ask_fencing(self) -> None:
-        """One question at a time, however much changes."""
+        """Request the fencing history, unless a request is already in flight."""
         if not self._is_asking:
             self._is_asking = True
             self._ask(FenceHistory(_FENCING, ""))
 
     async def _ask_again(self) -> None:
-        """Whether the controller is there, and for what it does not tell by itself."""
+        """Periodically check that the controller responds, and fetch the state that it does not push."""
         while True:
             await asyncio.sleep(TICK_S)
             self._ask(AskClusterState(_STATE))
             self._ask(AskMessaging(_MESSAGING))
-            self._ask_fencing()  # one that fails changes nothing in the document
+            self._ask_fencing()  # Failed fencing does not change the CIB.
             if self._sent.is_missing:
                 self._sent.is_missing = False
                 self._ask(QueryCib(_DOCUMENT))
@@ -398,7 +405,10 @@ class ClusterFeed:
             self._changes.notify_all()
 
     def read(self, known: Reading | None) -> Reading:
-        """See `ClusterOrigin`; by the engine."""
+        """Return the current CIB and live state, or `known` if it is still current.
+
+        Call this only in the page thread.
+        """
         number, sent = self.number, self._sent
         self._loop.call_soon_threadsafe(self._looked.set)
         if sent.too_large:
@@ -416,12 +426,12 @@ class ClusterFeed:
         if known is not None and not is_other and at < known.at + OLDEST_S:
             return known
         self._shown = number
-        # Who looks only once is better off with a decision that follows from what was read for him anyway.
+        # For a single page view, reusing the unpacked state is cheaper than starting the incremental scheduler.
         decide = followed.decide if known is not None else None
         return replace(self._reading_of(followed.document, at), state=followed.state, decide=decide, part=sent.part)
 
     def outline(self, known: Reading | None) -> Reading | None:
-        """As `read`, of a large cluster whose document nobody has needed yet; else None."""
+        """Return the summary of a large cluster whose full CIB has not been loaded, otherwise None."""
         number, outline, contact = self.number, self._outline, self.contact
         if outline is None or self._sent.followed is not None:
             return None
@@ -453,7 +463,7 @@ class ClusterFeed:
         self._reading = asyncio.ensure_future(self._engine.run(self._sent.catch_up))
 
     def _refusal(self, text: str, advice: str) -> Failure:
-        """What is known of a cluster that is not read."""
+        """Return the error for a CIB that is not loaded, with the known membership and recent events as details."""
         told = [advice]
         if (state := self._state) is not None:
             quorum = "with" if state.quorate else "without"
@@ -465,5 +475,5 @@ class ClusterFeed:
 
 
 def _lasting(state: ClusterState) -> ClusterState:
-    """Without what changes with every change of the CIB."""
+    """Return the state without the fields that change on every CIB update."""
     return replace(state, id=0, cib_version=(0, 0, 0))

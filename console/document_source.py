@@ -1,4 +1,4 @@
-"""Where the document of a cluster comes from: a file, a shadow copy, or a report."""
+"""Sources from which the console reads a CIB: a file, a shadow CIB or a report."""
 
 from __future__ import annotations
 
@@ -36,69 +36,69 @@ from pengine.run.working import Cluster
 
 
 class Outlined(Struct, frozen=True):
-    """What a controller knows of the services, in the place of the resources that they are made of."""
+    """The controller's summary of service states, used in place of the resources of a large cluster."""
 
     services: list[Service]
     state: str
-    """The number of the state that they are of."""
+    """The CIB version on which the summary is based."""
 
 
 class Reading(Struct, frozen=True):
-    """A document as it was at a time."""
+    """A CIB as read at one time, with information about its source."""
 
     document: Document
     name: str
-    """What it was read from, for people."""
+    """The display name of the source."""
     at: int
-    """The time that it is about, in seconds since the epoch."""
+    """The time of the data in seconds since the epoch."""
     zone: tzinfo
-    """By which people there read their clocks."""
+    """The time zone of the source node."""
     masked: bool = False
-    """Its secrets were taken out, so that they differ from those that resources were started with."""
+    """Whether secrets were masked, so that parameters differ from those that the resources were started with."""
     live: LiveParts | None = None
-    """What a cluster that runs knows beside its document."""
+    """State of a running cluster that is not stored in the CIB."""
     read_only: str = ""
-    """Why nothing can be changed; empty: it can."""
+    """The reason why changes are not possible, if any."""
     state: Callable[[], EngineState] | None = None
-    """What the policy engine reads in it, where that is kept up to date. Raises CibError."""
+    """Returns the incrementally maintained scheduler input, if the source has one. Raises CibError."""
     decide: Callable[[int], Cluster] | None = None
-    """What the cluster would do at a time, where little has changed since the last time. Raises CibError."""
+    """Runs the incremental scheduler for a given time. Raises CibError."""
     source: HistorySource | None = None
-    """The report that it is out of; None: it is out of none."""
+    """The report that contains the CIB, if any."""
     part: Part | None = None
-    """Access lists may hide something of it; None: they do not."""
+    """The user's write permissions if an ACL may hide part of the CIB, otherwise None."""
     outlined: Outlined | None = None
-    """It is no more than an outline, without resources; None: it has them."""
+    """The service summary if the CIB was loaded without resources, otherwise None."""
     cluster: ClusterState | None = None
-    """What a controller says of itself."""
+    """The membership and quorum state reported by the controller."""
     checked: tuple[Finding, ...] = (A_FILE,)
     """The results of the health checks that query the nodes."""
 
 
 class Contact(Struct, frozen=True):
-    """Whether a cluster that runs still tells what it does."""
+    """The status of the console's connection to a running cluster."""
 
     node: str
-    """By which it is followed."""
+    """The node whose controller the console is connected to."""
     seen: int
-    """When its controller answered last, in seconds since the epoch; 0: never."""
+    """The time of the controller's last response in seconds since the epoch, or 0."""
     is_lost: bool
-    """It does not answer: what is known is as old as that."""
+    """Whether the controller has stopped responding, so that the data is stale."""
     trouble: str = ""
-    """Why, as far as that is known."""
+    """The reason why the connection was lost, if known."""
     state: str = ""
-    """Another one after each change; events name it."""
+    """An identifier that changes with each update. It serves as the ID of stream events."""
     news: tuple[News, ...] = ()
-    """Of the last minutes, the newest first."""
+    """The events of the last few minutes, newest first."""
     messaging: Status | None = None
-    """Votes and links of that node; None: it has not told them."""
+    """The node's quorum votes and link states, if it has reported them."""
     incidents: tuple[Incident, ...] = ()
-    """The last ones, the newest first."""
+    """The most recent incidents, newest first."""
 
 
 @contextmanager
 def opened(path: Path, name: str) -> Iterator[ClusterOrigin]:
-    """What a path leads to: a report, packed or as a directory, or a document. Raises Failure."""
+    """Open a report archive, report directory or CIB file as a source. Raises Failure."""
     if not path.is_dir() and not (path.is_file() and tarfile.is_tarfile(path)):
         yield FileOrigin(path, name)
         return
@@ -110,22 +110,22 @@ def opened(path: Path, name: str) -> Iterator[ClusterOrigin]:
 
 
 class ClusterOrigin(Protocol):
-    """What can be read again."""
+    """A source from which the current CIB can be read repeatedly."""
 
     @property
     def contact(self) -> Contact | None:
-        """With a cluster that runs; None: there is none behind it."""
+        """Return the connection status, or None if the source is not a running cluster."""
 
     @property
     def backend(self) -> Backend | None:
-        """What changes it for everybody who sees it; None: nothing does."""
+        """Return the backend through which all viewers write, or None if there is none."""
 
     def read(self, known: Reading | None) -> Reading:
-        """The document as it is now; `known` itself where nothing has changed since. Raises Failure."""
+        """Return the current CIB, or `known` itself if nothing has changed. Raises Failure."""
 
 
 class FileOrigin:
-    """A file that others may change meanwhile."""
+    """A CIB file that is reloaded when it changes on disk."""
 
     contact = None
 
@@ -148,7 +148,7 @@ class FileOrigin:
 
 
 class ReportOrigin:
-    """The last that a report knows of its cluster: the newest document that any of its nodes had."""
+    """A source that provides the newest CIB found on any node in a report."""
 
     contact = None
     backend = None
@@ -157,7 +157,7 @@ class ReportOrigin:
         self._source = source
 
     def read(self, known: Reading | None) -> Reading:
-        """See `ClusterOrigin`. A report does not change."""
+        """Load the newest CIB on the first call. A report never changes."""
         if known is not None:
             return known
         found = [reading for node in self._source.nodes if (reading := self._of_node(node)) is not None]
@@ -166,7 +166,7 @@ class ReportOrigin:
         return replace(max(found, key=lambda reading: (reading.document.version, reading.at)), source=self._source)
 
     def _of_node(self, node: NodeLogs) -> Reading | None:
-        """The document that was in force on a node, else the last that was decided about there."""
+        """Return a node's CIB, falling back to its latest scheduler input."""
         path = node.cib
         if path is None:
             kept = max(kept_inputs(node.inputs, node.name, 0, float("inf")), key=lambda one: one.at, default=None)

@@ -1,4 +1,4 @@
-"""A console on this machine's loopback address for the one person who started it, until Ctrl-C."""
+"""A single-user console on the loopback address, for viewing a CIB file or report."""
 
 from __future__ import annotations
 
@@ -22,16 +22,15 @@ _CONNECTIONS_MAX = 64
 
 
 def serve(path: Path, name: str, tell: Callable[[str], None]) -> None:
-    """Answer about a document or report until this process is interrupted. `name`: what people call it.
+    """Serve a CIB file or report under the display name `name` until KeyboardInterrupt.
 
-    `tell` gets each address that lets a browser in. Raises Failure at once where there is nothing to be read, and
-    KeyboardInterrupt in the end.
+    `tell` receives each one-time login URL. Raise Failure at startup if the source is unreadable.
     """
     with opened(path, name) as origin, socket.create_server((ADDRESS, 0)) as listening:
         watcher = Watcher(origin)
         health(watcher.picture())
         port = listening.getsockname()[1]
-        # Cookies are those of a machine, not of a port: another console must not take the place of this one's.
+        # Cookies are shared between ports, so each console needs its own cookie name.
         entrance = OwnAuthenticator(
             watcher, f"pacekeeper-{port}", lambda word: tell(f"http://{ADDRESS}:{port}{ENTER}{word}")
         )

@@ -1,4 +1,4 @@
-"""The one thread in which documents are read and pages are made, so that streams and log-ins never wait for it."""
+"""The worker thread that reads the CIB and renders pages, so that this work does not block streams and logins."""
 
 from __future__ import annotations
 
@@ -12,32 +12,32 @@ from typing import TypeVar
 
 Result = TypeVar("Result")
 SLACK = 500_000
-"""So many more objects than it needs, and half as many again, the process may have before it is tidied up."""
+"""Garbage collection runs when the allocated blocks exceed 1.5 times the baseline plus this number."""
 
 
 class Engine:
-    """What it runs may keep values for later without a lock: nothing else runs beside it."""
+    """Runs functions one at a time in a single thread, so that they can share caches without locks."""
 
     def __init__(self) -> None:
         self._thread = ThreadPoolExecutor(1, "engine")
         self._most = 0
-        """Objects in memory; 0: not known yet."""
+        """The number of allocated blocks that triggers garbage collection, or 0 before the first measurement."""
 
     async def run(self, work: Callable[[], Result]) -> Result:
-        """The result of a piece of work, once those before it are done."""
+        """Queue a function for the thread and return its result."""
         try:
             return await asyncio.get_running_loop().run_in_executor(self._thread, work)
         finally:
-            with contextlib.suppress(RuntimeError):  # the process ends
-                self._thread.submit(self._tidy)  # nobody waits for that
+            with contextlib.suppress(RuntimeError):  # The process is shutting down.
+                self._thread.submit(self._tidy)  # The response does not wait for this.
 
     def _tidy(self) -> None:
-        """Let go of what nobody sees any more.
+        """Collect garbage if memory use has grown past the threshold.
 
-        What the policy engine makes of a cluster refers to itself. As its decisions keep Python's collector off, that
-        would rarely find any of it: the process would grow with each change.
+        Scheduler objects form reference cycles, and scheduler runs pause the automatic collector. Without this, the
+        process would grow with every cluster change.
         """
-        # How much memory the process has says less: a part of what was in use stays with it.
+        # The resident size is a worse measure, because the allocator retains freed memory.
         now = sys.getallocatedblocks()
         if self._most and now > self._most:
             gc.collect()

@@ -1,4 +1,4 @@
-"""What a document says: its status, what is wrong with it, and why the cluster decides so."""
+"""A snapshot of the cluster, with its status, health findings and placement explanations."""
 
 from __future__ import annotations
 
@@ -46,64 +46,64 @@ from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
 
 NEWEST = 5
-"""So many of the last operations are told at a glance."""
+"""The number of recent operations on the Status page."""
 A_PART = "your access list shows you a part of the cluster: nothing is said of the rest"
 OUTLINED = "the configuration was not looked at: this cluster is large, and is read when another page is opened"
 
 
 class Configured:
-    """What follows from the configuration alone."""
+    """Cached values that depend only on the configuration, not on the status."""
 
     def __init__(self, document: Document) -> None:
         self.document, self._version = document, document.version.configuration
 
     def holds_for(self, document: Document) -> bool:
-        """Whether it is still the same in a document that is kept up to date."""
+        """Return whether the cache is still valid for a CIB that is updated in place."""
         return document is self.document and document.version.configuration == self._version
 
     @cached_property
     def copy(self) -> WorkingCopy:
-        """As the shell reads it."""
+        """Return the configuration as a working copy."""
         return WorkingCopy.from_bytes(self.document.to_bytes_without_status())
 
     @cached_property
     def reports(self) -> list[Report]:
-        """What is wrong with it."""
+        """Return the configuration's validation errors and warnings."""
         return verify(self.document)
 
 
 class Picture:
-    """One reading. Each part is made when somebody asks for it, and kept."""
+    """The cluster's state at one time. Derived values are computed on first use and cached."""
 
     def __init__(self, reading: Reading, configured: Configured | None = None) -> None:
-        """`configured`: of the last picture, where that still holds."""
+        """Create a snapshot. `configured` is the previous snapshot's configuration cache, if it is still valid."""
         self.reading = reading
         self.configured = configured or Configured(reading.document)
         self.contact: Contact | None = None
-        """With the cluster, now."""
+        """The current status of the cluster connection."""
         self._undecided: Cluster | None = None
-        """What was read for a glance. It can be decided about once."""
+        """The model that was unpacked for the status summary. One scheduler run can reuse it."""
 
     @property
     def read_only(self) -> str:
-        """Why nothing can be changed, as a clause; empty: it can."""
+        """Return the reason why changes are not possible, or "" if they are."""
         if self.contact is not None and self.contact.is_lost:
             return f"the cluster on {self.contact.node} does not answer"
         return self.reading.read_only
 
     @property
     def is_whole(self) -> bool:
-        """Whether all is there that the cluster decides by. Else no plan and no reason is told."""
+        """Return whether the snapshot has the complete CIB, which plans and explanations require."""
         return self.reading.part is None and self.reading.outlined is None
 
     @property
     def at(self) -> int:
-        """The time that it is about, in seconds since the epoch."""
+        """Return the time of the snapshot in seconds since the epoch."""
         return self.reading.at
 
     @cached_property
     def _state(self) -> ClusterState:
-        """What the policy engine reads in the document. Raises Failure."""
+        """Return the CIB unpacked as scheduler input. Raises Failure."""
         document = self.reading.document
         try:
             with paused_collector():
@@ -115,7 +115,7 @@ class Picture:
 
     @cached_property
     def glance(self) -> ClusterStatus:
-        """What the first page is made of: the status without what only says that all is well. Raises Failure."""
+        """Return a status summary that omits most successful operations. Raises Failure."""
         with paused_collector():
             cluster = self._read()
             found = services(cluster, lambda: decided(self._state, self.at, sanitized=self.reading.masked))
@@ -128,23 +128,23 @@ class Picture:
 
     @cached_property
     def status(self) -> ClusterStatus:
-        """All that the nodes and resources do and did. Raises Failure."""
+        """Return the full status, including operation history. Raises Failure."""
         state = self._state
         with paused_collector():
             return self._completed(status_in(self.reading.document, state, self.at))
 
     @property
     def listing(self) -> ClusterStatus:
-        """What a list of all resources is made of: as little as is enough."""
+        """Return the cheapest form of the status that is sufficient for the resource list."""
         locations = [each for each in self._state.constraints if isinstance(each, LocationDefinition)]
-        # Else it depends on those where a clone may run.
+        # In other cases, location constraints determine a clone's possible nodes, which needs the full status.
         is_open = self.glance.summary.symmetric and not any(
             (each.discovery or "").lower() == "exclusive" for each in locations
         )
         return vars(self).get("status") or (self.glance if is_open else self.status)
 
     def _completed(self, status: ClusterStatus) -> ClusterStatus:
-        """With what only the running cluster knows."""
+        """Add the state that only a running cluster can provide."""
         if self.reading.live is not None:
             self.reading.live.complete(status)
         if self.reading.part is not None:
@@ -155,12 +155,12 @@ class Picture:
 
     @property
     def copy(self) -> WorkingCopy:
-        """The configuration as the shell reads it, without a status."""
+        """Return the configuration as a working copy without status."""
         return self.configured.copy
 
     @cached_property
     def findings(self) -> list[Finding]:
-        """What is wrong, at risk and well, the worst first. Raises Failure."""
+        """Return the health findings, most severe first. Raises Failure."""
         reading = self.reading
         if reading.part is not None:
             return findings_at_a_glance(self.glance, A_PART)
@@ -176,7 +176,7 @@ class Picture:
 
     @cached_property
     def _decided(self) -> Cluster:
-        """What the cluster would do now, with all that is at rest: it may be explained."""
+        """Return a complete scheduler result, including settled resources, for use in explanations."""
         return self._decide(complete=True)
 
     def _decide(self, *, complete: bool) -> Cluster:
@@ -189,17 +189,20 @@ class Picture:
 
     @cached_property
     def summary(self) -> TransitionSummary:
-        """What the cluster would do next, as values."""
+        """Return a summary of the next transition."""
         return summarize(vars(self).get("_decided") or self._decide(complete=False))
 
     @property
     def plans(self) -> list[str]:
-        """What the cluster would do next, a clause for each resource or node: `move db from n1 to n2`."""
+        """Return the planned actions as text, such as `move db from n1 to n2`."""
         return [step.text for step in self.supposed_steps] if self.is_whole else []
 
     @cached_property
     def supposed_steps(self) -> list[PlannedStep]:
-        """The same if nothing were hidden: only how they differ from those of another such picture says anything."""
+        """Return the planned steps, assuming that nothing is hidden.
+
+        For a filtered CIB, only differences between two such results are meaningful.
+        """
         decide = self.reading.decide if self.reading.state is not None and "summary" not in vars(self) else None
         if decide is None:
             return planned_steps(self.summary)
@@ -207,7 +210,7 @@ class Picture:
             return planned_steps(summarize(decide(self.at)))
 
     def explanation(self, resource: str, node: str = "") -> Explanation:
-        """Why a resource is where it is, or is (not) on a node. Raises Failure for names that do not exist."""
+        """Explain a resource's placement, optionally for one node. Raise Failure for an unknown name."""
         try:
             return engine.explain(self._decided, resource, node or None)
         except engine.NothingToExplain as error:
@@ -215,7 +218,7 @@ class Picture:
             raise Failure(exit_codes.NO_SUCH, f"there is no {error.what} '{error.name}'{near}") from None
 
     def utilization(self, node: str) -> dict[str, tuple[int | None, int]]:
-        """By kind what a node has (None: nothing is configured), and what is taken by all that runs there."""
+        """Return a node's capacity (None if unset) and usage for each utilization attribute."""
         if self.reading.document.root.find("configuration//utilization") is None:
             return {}
         with paused_collector():
@@ -226,14 +229,14 @@ class Picture:
         return {kind: (found.utilization.get(kind), used[kind]) for kind in sorted({*found.utilization, *used})}
 
     def operations_of(self, resources: Collection[str]) -> ClusterStatus:
-        """A status with all that is known of what some primitives did, and of no other. Raises Failure."""
+        """Return a status that has the full operation history of the given primitives. Raises Failure."""
         if "status" in vars(self):
             return self.status
         with paused_collector():
             return operations_of(self.reading.document, self._decided, resources)
 
     def ways_out(self, resource: str) -> list[Remedy]:
-        """What could each let a resource run again; empty where nothing is known."""
+        """Return the remedies that could allow a resource to run again."""
         if not self.is_whole:
             return []
         try:
@@ -244,12 +247,12 @@ class Picture:
 
 
 class Watcher:
-    """Keeps the picture of the newest reading."""
+    """Provides the latest snapshot of a source, reusing it until the source changes."""
 
     def __init__(
         self, origin: ClusterOrigin, outline: Callable[[Reading | None], Reading | None] = lambda _: None
     ) -> None:
-        """`outline`: reads as the origin does, but less; it returns None where that would save nothing."""
+        """Create the cache. `outline` reads a cheaper summary, or returns None if the full CIB should be used."""
         self._origin, self._outline = origin, outline
         self._picture: Picture | None = None
         self._outlined: Picture | None = None
@@ -260,7 +263,7 @@ class Watcher:
         return self._origin.backend
 
     def overview(self) -> Picture:
-        """The least that the first page can be made of: nodes and services. Raises Failure."""
+        """Return a snapshot with at least the nodes and services, for the Status page. Raises Failure."""
         known = self._outlined
         reading = self._outline(known.reading if known is not None else None)
         if reading is None:
@@ -272,7 +275,7 @@ class Watcher:
         return known
 
     def picture(self) -> Picture:
-        """The picture of the document as it is now. Raises Failure."""
+        """Return a snapshot of the current CIB. Raises Failure."""
         known = self._picture
         reading = self._origin.read(known.reading if known is not None else None)
         if known is None or reading is not known.reading:

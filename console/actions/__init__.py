@@ -1,13 +1,5 @@
-"""What can be done from a page, always in the same steps: what it would lead to is shown, agreed to, and followed.
+"""Actions that a user can request from the console, such as stopping a resource.
 
-| module | what |
-|---|---|
-| `orders` | what there is to be done, the line of the shell for it, and its doing |
-| `preview` | what an order would lead to, found out on a copy |
-| `controller_check` | the controller's verdict on the writes of a preview |
-| `dry_run`, `without_status` | backends: a copy in memory, and any other one for changes of the configuration alone |
-| `confirmation` | the signed proof of what somebody was shown |
-| `order_queue` | orders that were given, what came of them, and taking them back |
-
-All of it works on a `manage.backend.Backend`: a file, or the cluster as the one who gives the order may change it.
+Every action is previewed on a copy of the CIB, confirmed with a signed token, and then run as a job that can be undone.
+Actions work on a `manage.backend.Backend`, which is either a file or a cluster connection with the user's permissions.
 """

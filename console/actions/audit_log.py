@@ -1,6 +1,6 @@
-"""What the log of the node says of orders: one line before, one after.
+"""Audit log records for console actions: one before each action and one after it.
 
-The controller's log has each single change with the same user, whatever becomes of this process.
+The controller also logs each change with its user, even if this process dies.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ Say = Callable[[Note], None]
 
 
 class OrderGiver(Struct, frozen=True):
-    """Who gives an order. `address`: of his browser; `session`: of his login."""
+    """The user who requested an action, with the client address and session ID."""
 
     user: str
     address: str = ""
@@ -28,12 +28,12 @@ class OrderGiver(Struct, frozen=True):
 
 
 def begun(job: Job, asker: OrderGiver) -> Note:
-    """Before anything is done."""
+    """Return the audit record for the start of a job."""
     return _note(job, asker, f"{_name(asker)} orders: {job.title}", "begun")
 
 
 def ended(job: Job, asker: OrderGiver) -> Note:
-    """What came of it."""
+    """Return the audit record for the end of a job. The values of the `outcome` field are a released format."""
     if job.state == DONE:
         return _note(job, asker, f"done for {_name(asker)}: {job.title}", "done")
     outcome = "written, and did not come to it" if job.written else "not done"
@@ -44,7 +44,7 @@ def ended(job: Job, asker: OrderGiver) -> Note:
 
 
 def to_the_journal(note: Note) -> None:
-    """What this process writes to its standard error is there."""
+    """Write a log record to standard error, which systemd sends to the journal."""
     sys.stderr.write(f"{render(note)}\n")
     sys.stderr.flush()
 

@@ -1,4 +1,4 @@
-"""Carrying out one order that somebody has agreed to, and telling truly what comes of it."""
+"""Runs a confirmed action and checks whether it had the predicted result."""
 
 from __future__ import annotations
 
@@ -29,14 +29,14 @@ from manage.status.readable_part import completed
 from manage.status.reader import read_status
 
 TAKING_BACK = "change.take-back"
-"""The action whose name is that of a job."""
+"""The action that undoes a job. Its `name` is the job ID."""
 MISHAPS_MAX = 20
 _UNHEARD = (exit_codes.DISCONNECT, exit_codes.TIMEOUT)
-"""Nobody is there any more who could tell what comes of it."""
+"""Exit codes that mean the connection was lost, so that the result of the action is unknown."""
 
 
 class _Written(Backend):
-    """A backend that says when it has changed something."""
+    """A backend wrapper that invokes a callback after each write."""
 
     def __init__(self, backend: Backend, tell: Callable[[], None]) -> None:
         self._backend, self._tell = backend, tell
@@ -59,7 +59,7 @@ class _Written(Backend):
 
 
 class _Completed(_Written):
-    """A cluster of which its user may read a part, with what is told to everybody."""
+    """A backend wrapper that adds the public cluster state to a CIB that an ACL has filtered."""
 
     def read(self) -> bytes:
         """See `Backend`."""
@@ -67,9 +67,10 @@ class _Completed(_Written):
 
 
 def carry_out(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Change], None]) -> None:
-    """Do it and follow it to its end. `keep` gets what it has changed.
+    """Run a job and wait until the cluster has settled. Pass its configuration change to `keep` for undo.
 
-    What others see of the job is complete before its state says so. Raises what is no refusal but a fault of ours.
+    The job's state is set last, so other threads never see a finished job with incomplete results. Expected errors are
+    recorded in the job. Internal errors are also raised.
     """
     state = FAILED
     try:
@@ -99,9 +100,9 @@ def carry_out(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Chang
 
 
 def _compare(backend: Backend, job: Job, before: Before) -> None:
-    """An order is done when what was foretold has come, and nothing else has happened for it."""
+    """Record in the job every difference between the predicted and the actual result."""
     unmet = missed(backend.read(), job.order, with_reasons=not job.sees_a_part)
-    # Why a service does not run is known to who sees all of the cluster.
+    # Explaining why a service is stopped requires read access to the whole CIB.
     came = outcome(backend, before, () if unmet or job.sees_a_part else job.promised)
     job.mishaps, job.holds = [*came.mishaps[:MISHAPS_MAX], *unmet[:MISHAPS_MAX]], bool(unmet)
     for sentence in () if job.sees_a_part else (*came.others, *came.unserved):
@@ -120,13 +121,16 @@ def _work(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Change], 
 
 
 def _remember(job: Job, kind: OrderKind, before: bytes, keep: Callable[[Change], None], *, is_live: bool) -> None:
-    """Keep what takes the job back. What others changed meanwhile is not in it: the order is repeated on a copy."""
+    """Record how to undo the job.
+
+    The action is replayed on a copy, which excludes concurrent changes by other users.
+    """
     if kind.back:
         job.back = Order(kind.back, job.order.name)
     if kind.ends_itself or kind.is_live or kind.back:
         return
     if is_live and job.order.action == "resource.move":
-        # Its constraint is gone once it has settled.
+        # The move's constraint has been removed by now, so the undo is another move.
         here = active_nodes(parse_xml(before), job.order.name)
         job.back = Order(job.order.action, job.order.name, here[0]) if len(here) == 1 else None
         return
@@ -139,7 +143,7 @@ def _remember(job: Job, kind: OrderKind, before: bytes, keep: Callable[[Change],
         job.back = Order(TAKING_BACK, job.id)
 
 
-# Whether what was ordered has come to be, once the cluster has nothing left to do.
+# Checks of the requested state, made when the cluster is idle.
 
 
 _RUNS = ("resource.start", "resource.restart")
@@ -148,7 +152,7 @@ _PROMOTED = "Promoted"
 
 
 def missed(data: bytes, order: Order, *, with_reasons: bool) -> list[str]:
-    """A sentence with its reason for each thing that has not; `data` is the document by then."""
+    """Return a message for each resource that did not reach the requested state in the CIB `data`."""
     if order.action == "node.standby":
         return _still_there(data, order.name)
     if order.action not in (*_RUNS, *_RESTS, "resource.promote", "resource.ban"):
@@ -162,7 +166,7 @@ def missed(data: bytes, order: Order, *, with_reasons: bool) -> list[str]:
 
 
 def _judged(status: ClusterStatus, order: Order, name: str) -> tuple[bool, str]:
-    """Whether it is as it was wanted, and how it is where it is not."""
+    """Return whether a resource is in the requested state, and the message to show if it is not."""
     views = find_views(status.resources, name)
     nodes = [node.name for view in views for node in view.running_on()]
     if order.action in _RUNS:

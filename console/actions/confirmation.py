@@ -1,4 +1,4 @@
-"""The signed proof of what somebody was shown: nobody agrees to what he did not see."""
+"""Signed tokens that record which preview a user saw, so that a confirmation covers only those effects."""
 
 from __future__ import annotations
 
@@ -17,7 +17,11 @@ Version = tuple[int, int, int]
 
 
 class Confirmation(msgspec.Struct, frozen=True):
-    """Who was shown what an order interrupts. `until` in seconds since the epoch; `number` lets it count once."""
+    """The content of a confirmation token: the user, the action and the interruptions shown in its preview.
+
+    `until` is the expiry time in seconds since the epoch. `number` is a nonce that prevents the action from running
+    twice.
+    """
 
     user: str
     order: Order
@@ -25,24 +29,24 @@ class Confirmation(msgspec.Struct, frozen=True):
     until: int
     number: str
     version: Version = (0, 0, 0)
-    """Of the document that it was found out with; zeros: not known."""
+    """The CIB version on which the preview was based, or zeros if unknown."""
     confirm: str = ""
-    """What its user types when he agrees; empty: nothing."""
+    """The text that the user must type to confirm. Empty if none is required."""
     is_unseen: bool = False
-    """He did not want to wait for what follows."""
+    """Whether the user chose to skip the preview."""
     promised: tuple[str, ...] = ()
     is_partial: bool = False
-    """See `Preview`."""
+    """Whether an ACL limited the preview to part of the cluster."""
 
 
 class Signer:
-    """Makes agreements that only it can make. They end with its process."""
+    """Signs and verifies confirmation tokens with a key that lasts as long as the process."""
 
     def __init__(self) -> None:
         self._key = secrets.token_bytes(32)
 
     def sign(self, user: str, shown: Preview, now: int, version: Version = (0, 0, 0)) -> str:
-        """What the browser sends back when its user agrees."""
+        """Return the token that the browser sends back to confirm a previewed action."""
         number = secrets.token_urlsafe(9)
         agreement = Confirmation(
             user, shown.order, shown.interrupts, now + VALID_S, number, version, shown.confirm, shown.is_unseen,
@@ -52,7 +56,7 @@ class Signer:
         return base64.urlsafe_b64encode(hmac.digest(self._key, content, "sha256") + content).decode()
 
     def read(self, text: str) -> Confirmation | None:
-        """The agreement; None where it was not made here."""
+        """Decode a token. Return None if this signer did not issue it."""
         try:
             data = base64.b64decode(text, altchars=b"-_", validate=True)
         except (binascii.Error, ValueError):

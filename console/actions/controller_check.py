@@ -1,4 +1,4 @@
-"""Has the controller check the writes of a preview, because only it can judge ACLs, quorum and votes."""
+"""Asks the controller to validate the writes of a preview, because only it can check ACLs, quorum and votes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from manage.backend import Backend
 from manage.ground.failure import Failure
 
 _VERDICTS = {each.rc for each in (AccessDeniedError, InvalidRequestError, NoQuorumError, NotKeptError, SchemaError)}
-"""Other errors can result from an outdated copy of the CIB, which the real order reads again."""
+"""The errors that reject a preview. Other errors can result from an outdated copy of the CIB."""
 NOT_CHECKED = "ACLs and quorum were not checked. The cluster may still reject this change."
 
 

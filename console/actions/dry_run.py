@@ -1,4 +1,4 @@
-"""A copy of a document on which an order is tried."""
+"""An in-memory copy of the CIB for dry runs of actions."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from manage.backend import Backend, BackendError
 
 
 class MemoryBackend(Backend):
-    """A backend in memory."""
+    """A backend that applies requests to an in-memory copy of the CIB."""
 
     name = "a copy"
     live = False
@@ -41,9 +41,9 @@ class MemoryBackend(Backend):
         return results
 
     def put(self, document: Document) -> None:
-        """Let it be another one, whatever led there."""
+        """Replace the whole CIB without recording a write."""
         self.document = document
 
     def client(self) -> Client:
-        """There is none."""
+        """Raise BackendError, because a copy has no cluster connection."""
         raise BackendError(exit_codes.DISCONNECT, "this can't be tried without the running cluster")

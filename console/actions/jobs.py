@@ -1,4 +1,4 @@
-"""What became of the orders that were given, also those that were given to this process before it was started anew."""
+"""The records of recent console actions. They survive a restart of the web process."""
 
 from __future__ import annotations
 
@@ -16,67 +16,67 @@ from ipc import exit_codes
 from manage.ground.failure import Failure
 
 JOBS_MAX = 100
-"""More are forgotten, the oldest first, and what they changed with them."""
+"""The number of jobs to keep. Older jobs are dropped together with their undo data."""
 _TOLD_MAX = 200
 WORKING, DONE, FAILED = "working", "done", "failed"
 _INTERRUPTED = "the console was started anew meanwhile: what came of it is not known here"
 
 
 class Job(Struct):
-    """One order that was given. Times are seconds since the epoch."""
+    """The progress and result of a confirmed action. Times are in seconds since the epoch."""
 
     id: str
     user: str
     order: Order
     title: str
     command: str
-    """The line that does the same in a shell; empty where no single one does."""
+    """The equivalent shell command. Empty if there is no single command."""
     began: int
     state: str = WORKING
     """working, done or failed."""
     told: list[str] = field(default_factory=list)
-    """What happened meanwhile; where it failed the reason comes last."""
+    """Progress messages. If the job failed, the last message is the reason."""
     ended: int | None = None
     back: Order | None = None
-    """What takes it back."""
+    """The action that undoes this job."""
     written: int | None = None
-    """When the cluster had taken it; null: it has not. From then on it holds, even where it failed to lead anywhere."""
+    """When the cluster accepted the request, or null. An accepted request stays in effect even if the job fails."""
     is_known: bool = True
-    """False: it failed to be followed, and may have led where it was to lead."""
+    """False if the console lost track of the job. The action may still have succeeded."""
     promised: tuple[str, ...] = ()
-    """The resources that were foretold to run."""
+    """The resources that the preview predicted to be running."""
     mishaps: list[str] = field(default_factory=list)
-    """What nobody had foretold: what failed, what was fenced, what does not run. They are the last of `told`."""
+    """Unexpected failures, fencing and stopped resources. These messages also appear at the end of `told`."""
     holds: bool = False
-    """What was ordered has not come to be, and the cluster does it as soon as it can."""
+    """Whether the requested state is still pending. The cluster applies it as soon as it can."""
     sees_a_part: bool = False
-    """Access lists may hide something from its user."""
+    """Whether an ACL may hide part of the cluster from the job's user."""
 
     def tell(self, sentence: str) -> None:
-        """Something has happened."""
+        """Append a progress message, unless it repeats the previous one or the limit is reached."""
         if len(self.told) < _TOLD_MAX and sentence not in self.told[-1:]:
             self.told.append(sentence)
 
 
 class Change(Struct, frozen=True):
-    """A document without its status, before and after what an order did to it alone."""
+    """The configuration before and after a single action, without the status section."""
 
     before: bytes
     after: bytes
 
 
 class _Kept(Struct, frozen=True):
-    """A job, and its change (empty: none), which is mostly the same text twice."""
+    """A stored job with its compressed `Change`, which is empty if the job changed no configuration."""
 
     job: Job
     change: bytes = b""
 
 
 class Jobs:
-    """The last ones."""
+    """A thread-safe store of the most recent jobs."""
 
     def __init__(self, memory: int | None = None) -> None:
-        """`memory`: the descriptor of a file that outlives this process and is nobody else's; None: there is none."""
+        """Load earlier jobs from `memory`, the descriptor of a private file that outlives this process, if given."""
         self._memory = memory
         self._one = Lock()
         self._kept: dict[str, _Kept] = {}
@@ -86,33 +86,32 @@ class Jobs:
         return name in self._kept
 
     def job(self, name: str, user: str) -> Job:
-        """What became of a user's order. Raises Failure where he gave none, or long ago."""
+        """Return a copy of a job. Raise Failure if it is unknown or belongs to another user."""
         kept = self._kept.get(name)
         if kept is None or kept.job.user != user:
             text = (
                 f"there is no order '{name}': the last {JOBS_MAX} are remembered. What was ordered before still holds"
             )
             raise Failure(exit_codes.NO_SUCH, text)
-        # It goes on meanwhile. All else is complete before its state says so, and the state is copied first.
+        # The job may still be running. Its state is written last and copied first, so a finished copy is complete.
         return replace(kept.job)
 
     def add(self, job: Job) -> None:
-        """From now on it is followed."""
         self._put(_Kept(job))
 
     def keep(self, job: Job, change: Change) -> None:
-        """What a job has changed."""
+        """Store the configuration change of a job for undo."""
         self._put(_Kept(job, zlib.compress(msgspec.msgpack.encode(change))))
 
     def change(self, name: str, user: str) -> Change:
-        """What a user's job has changed. Raises Failure where that can't be taken back."""
+        """Return the configuration change of a user's job. Raise Failure if there is nothing to undo."""
         job, kept = self.job(name, user), self._kept[name]
         if not kept.change:
             raise Failure(exit_codes.NO_SUCH, f"'{job.title}' has changed nothing that can be taken back")
         return msgspec.msgpack.decode(zlib.decompress(kept.change), type=Change)
 
     def save(self) -> None:
-        """Write down what is known by now."""
+        """Write all jobs to the backing file, if there is one."""
         if self._memory is None:
             return
         with self._one:
@@ -128,14 +127,14 @@ class Jobs:
         self.save()
 
     def _remember(self) -> None:
-        """What this process has written in an earlier life."""
+        """Load the jobs of the previous web process, and mark unfinished ones as having an unknown result."""
         if self._memory is None:
             return
         data = os.pread(self._memory, os.fstat(self._memory).st_size, 0)
         try:
             found = msgspec.msgpack.decode(data, type=list[_Kept]) if data else []
         except msgspec.DecodeError:
-            found = []  # it ended while it wrote, or was another version
+            found = []  # The write was interrupted, or another version made it.
         for kept in found:
             if kept.job.state == WORKING:
                 kept.job.tell(_INTERRUPTED)

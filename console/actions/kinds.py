@@ -1,4 +1,4 @@
-"""An order, and what orders of one kind have in common."""
+"""The types that describe a console action and a request to run it."""
 
 from __future__ import annotations
 
@@ -11,63 +11,66 @@ from manage.backend import Backend
 
 
 class Order(Struct, frozen=True):
-    """One thing to be done."""
+    """A request to run an action on a resource, node, ticket or the cluster."""
 
     action: str
-    """A key of `orders.KINDS`."""
+    """The name of the action, such as `resource.stop`."""
     name: str = ""
-    """Of a resource, node or ticket; empty for the cluster. Several resources are parted by blanks: no id has any."""
+    """The target resource, node or ticket. Spaces separate several resources. Empty for the whole cluster."""
     node: str = ""
-    """Where a resource is to move, or where its failures are forgotten; empty: anywhere else, everywhere."""
+    """The node for a move, ban or cleanup. If it is empty, the action's default applies."""
 
     @property
     def names(self) -> list[str]:
-        """All that it is about."""
+        """Return the names of all targets."""
         return self.name.split()
 
 
 Tell = Callable[[str], None]
-"""Gets sentences while an order is carried out."""
+"""A callback that receives progress messages while an action runs."""
 Work = Callable[[Backend, Order, Tell], None]
-"""Carries an order out. Raises Failure, LanguageError; then nothing was done."""
+"""A function that runs an action. It raises Failure or LanguageError to reject the request."""
 Rehearsal = Callable[[MemoryBackend, Order, Tell], None]
-"""Changes a copy as if the order had been carried out."""
+"""A function that simulates an action on a copy of the CIB."""
 
 
 class OrderKind(Struct, frozen=True):
-    """What orders of one action have in common."""
+    """The definition of an action: its labels, shell command, implementation and safety requirements."""
 
     words: str
-    """On a button beside others for the same thing."""
+    """The short button label."""
     title: str
-    """The same where it stands alone, with {} for the thing."""
+    """The full title, with {} in place of the target."""
     command: str
-    """Of the shell, without what it is given; empty where no single one does it."""
+    """The equivalent shell command without arguments. Empty if there is no single command."""
     work: Work
     last: tuple[str, ...] = ()
-    """What the command's line ends with."""
+    """Arguments that follow the target in the shell command."""
     takes_node: bool = False
     takes_many: bool = False
-    """Several resources at once."""
+    """Whether the action accepts several resources."""
     ends_itself: bool = False
-    """Only a running cluster can do it: in the end the configuration is as before."""
+    """Whether the action reverts its own configuration change, as a restart does. This requires a running cluster."""
     is_live: bool = False
-    """Only a running cluster can do it."""
+    """Whether the action requires a running cluster."""
     rehearsal: Rehearsal | None = None
-    """What shows on a copy where this leads, where the work itself can't."""
+    """The function that simulates the action, if `work` cannot run on a copy of the CIB."""
     leads_nowhere: bool = False
-    """Nothing is started, stopped or moved on account of it: the policy engine need not be asked."""
+    """Whether the action never starts, stops or moves resources, so that its preview needs no scheduler run."""
     damage: str = ""
-    """What a mistake does, with {} for the thing. Whoever orders it types the name, and has logged in lately."""
+    """The warning for a dangerous action, with {} in place of the target.
+
+    Such an action requires a typed name and a recent login.
+    """
     back: str = ""
-    """The action that takes it back, where that is not in the configuration."""
+    """The action that undoes this one, if reverting the configuration does not."""
 
 
 def needs_cluster(kind: OrderKind) -> bool:
-    """Whether there has to be a cluster that runs."""
+    """Return whether an action requires a running cluster."""
     return kind.ends_itself or kind.is_live
 
 
 def rehearse(kind: OrderKind, trial: MemoryBackend, order: Order, tell: Tell) -> None:
-    """Carry an order out on a copy. Raises as its work does."""
+    """Simulate an action on a copy of the CIB. Raise the same errors as the real action."""
     (kind.rehearsal or kind.work)(trial, order, tell)

@@ -1,4 +1,4 @@
-"""What can be ordered about access: a ready role for a user, and whether access lists hold at all."""
+"""Console actions that assign predefined ACL roles and enable or disable ACLs."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def _take(backend: Backend, order: Order, tell: Tell) -> None:
 
 
 def _switch(value: str, backend: Backend, order: Order, tell: Tell) -> None:
-    """Says who has a list. Who may log in without one is on the screen that leads here."""
+    """Set enable-acl, and report the resulting permissions of each user who has an ACL."""
     backend = WithoutStatus(backend)
     document = Document.from_bytes(backend.read())
     set_property(backend, "enable-acl", value)

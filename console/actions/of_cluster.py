@@ -1,4 +1,4 @@
-"""What can be ordered for the whole cluster, and for its tickets."""
+"""Console actions for the whole cluster and for tickets."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def _test_fencing(backend: Backend, order: Order, tell: Tell) -> None:
 
 
 def _nothing(trial: MemoryBackend, order: Order, tell: Tell) -> None:
-    """It only asks."""
+    """Simulate an action that changes nothing."""
 
 
 def _ticket(verb: str, backend: Backend, order: Order, tell: Tell) -> None:

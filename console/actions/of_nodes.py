@@ -1,4 +1,4 @@
-"""What can be ordered for nodes, those included that are lost."""
+"""Console actions for nodes: standby, maintenance and fencing."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def _forget_fencing(backend: Backend, order: Order, tell: Tell) -> None:
 
 
 def _rehearse_fence(trial: MemoryBackend, order: Order, tell: Tell) -> None:
-    """A node that is heard is lost by it; one that is lost already is waited for no more."""
+    """Simulate fencing: mark an online node as lost, or a lost node as safely down."""
     copy = read_copy(trial)
     node_element(copy, order.name)
     if not node_is_online(copy.cib, order.name):
@@ -98,7 +98,7 @@ def _rehearse_forgetting(trial: MemoryBackend, order: Order, tell: Tell) -> None
 
 
 FENCING_ACTIONS = ("node.fence", "node.confirm-off", "node.switch-on")
-"""The orders that need write access to the whole status of their node."""
+"""The actions that need write access to the whole status of their node."""
 KINDS = {
     "node.standby": OrderKind("Standby", "Standby of {}", "crm node standby", partial(_attribute, "standby", "on")),
     "node.online": OrderKind("End standby", "End the standby of {}", "crm node online", _online),

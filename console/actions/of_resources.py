@@ -1,4 +1,4 @@
-"""What can be ordered for resources."""
+"""Console actions for resources, such as start, stop, move and cleanup."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def _forget(backend: Backend, order: Order, tell: Tell) -> None:
 
 
 def _refresh(backend: Backend, order: Order, tell: Tell) -> None:
-    """What is under way ends first."""
+    """Probe a resource again, after the operations in flight have finished."""
     check_resource(read_copy(backend), order.name)
     limit_ms = max((each.limit_ms for each in read_status(backend.parsed()).under_way), default=0)
     try:

@@ -1,4 +1,4 @@
-"""Orders that are given: shown, agreed to, carried out one after the other, and taken back."""
+"""Manages the life cycle of console actions: preview, confirmation, execution and undo."""
 
 from __future__ import annotations
 
@@ -33,15 +33,16 @@ from manage.ground.errors import LanguageError
 from manage.ground.failure import Failure
 
 AT_ONCE_MAX = 16
-"""So many orders are followed at the same time; more wait."""
+"""The maximum number of jobs that run concurrently. Further jobs wait."""
 
 UNKNOWN: Version = (0, 0, 0)
 
 
 class Shown(Struct, frozen=True):
-    """What somebody is asked to agree to. `expect`: what he sends back.
+    """A preview together with `expect`, the token that confirms it.
 
-    `why` he is asked again: `more` would be interrupted by now than he was shown, or that is too long ago (`late`).
+    `why` is set if a new confirmation is needed: `more` if the action would now interrupt more resources, `late` if the
+    previous token expired, or `slow` if the new preview is not ready.
     """
 
     preview: Preview
@@ -57,19 +58,22 @@ class Rehearsed(Struct, frozen=True):
 
 
 class ConfirmedOrder(Struct, frozen=True):
-    """An order that can begin: it interrupts no more than its user was shown."""
+    """A confirmed action that may start, because it interrupts only the resources shown in its preview."""
 
     agreement: Confirmation
     preview: Preview
 
 
 def version_of(picture: Picture) -> Version:
-    """Another one after each change of a cluster that runs; who edits a file need not count his changes."""
+    """Return the CIB version of a live cluster. Return UNKNOWN for a file, whose edits need not change the version."""
     return picture.reading.document.version if picture.reading.live is not None else UNKNOWN
 
 
 class OrderQueue:
-    """Takes the orders of one console. `preview` and `agreed` belong to the thread that makes pictures."""
+    """Previews, confirms and runs the actions of one console.
+
+    Methods that receive a snapshot must run in the page thread.
+    """
 
     def __init__(
         self,
@@ -77,23 +81,24 @@ class OrderQueue:
         say: Say = to_the_journal,
         memory: int | None = None,
     ) -> None:
-        """`others`: who makes the kind of an order whose action no other order has; gets its user, raises Failure.
+        """Create the queue.
 
-        `say` gets what the log is to tell. `memory`: see `Jobs`.
+        `others` maps action names to factories for definitions that depend on the request and the user. A factory may
+        raise Failure. `say` receives audit records. `memory` is the backing file of `Jobs`.
         """
         self._others, self._say = others or {}, say
         self._signer = Signer()
         self._threads = ThreadPoolExecutor(AT_ONCE_MAX, "orders")
         self._one = Lock()
-        """Nobody else puts changes of one file in a row."""
+        """Serialises changes to a CIB file, which has no controller to do so."""
         self._jobs = Jobs(memory)
 
     def job(self, name: str, user: str) -> Job:
-        """What became of a user's order. Raises Failure where he gave none, or long ago."""
+        """Return a user's job. Raise Failure if it is unknown or has been dropped."""
         return self._jobs.job(name, user)
 
     def kind(self, order: Order, user: str) -> OrderKind:
-        """What is to be done. Raises Failure for an order that can't be meant."""
+        """Return the definition of the requested action. Raise Failure if the request is invalid."""
         if order.action in self._others:
             return self._others[order.action](order, user)
         if order.action != TAKING_BACK:
@@ -106,11 +111,11 @@ class OrderQueue:
         return OrderKind("Take back", f"Take back: {self.job(order.name, user).title}", "", work)
 
     def preview(self, picture: Picture, order: Order, user: str) -> Shown:
-        """What an order would lead to. Raises Failure where it can't be carried out."""
+        """Return the preview and confirmation token for an action. Raise Failure if it cannot run."""
         return self.rehearsed(picture, order, user).shown
 
     def rehearsed(self, picture: Picture, order: Order, user: str) -> Rehearsed:
-        """Return the result of `preview` together with the writes that the order would send to the cluster."""
+        """Return the result of `preview` together with the writes that the action would send to the cluster."""
         writes: list[Write] = []
 
         def record(trial: MemoryBackend, order: Order, tell: Tell) -> None:
@@ -135,25 +140,25 @@ class OrderQueue:
         return Rehearsed(shown, tuple(writes) if is_live else ())
 
     def unseen(self, order: Order, user: str) -> Shown:
-        """The same for who can't wait for what follows, at once. Raises Failure for an order that can't be meant."""
+        """Return a confirmation token without simulating the action. Raise Failure if the request is invalid."""
         found = unseen(order, self.kind(order, user))
         return Shown(found, self._signer.sign(user, found, int(time.time())))
 
     def agreement(self, expect: str, user: str) -> Confirmation:
-        """What `expect` stands for. Raises Failure."""
+        """Verify and decode the confirmation token `expect`. Raise Failure if it was not issued to this user."""
         agreement = self._signer.read(expect)
         if agreement is None or agreement.user != user:
             raise Failure(exit_codes.USAGE, "this agreement was not made here: ask for the consequences again")
         return agreement
 
     def begun(self, agreement: Confirmation) -> Job | None:
-        """The job of an agreement that has been given already: it counts once."""
+        """Return the job that this confirmation has already started, if any."""
         return self.job(agreement.number, agreement.user) if agreement.number in self._jobs else None
 
     def settled(self, agreement: Confirmation, version: Version) -> ConfirmedOrder | None:
-        """What can begin without another look; `version`: see `version_of`. None: something may be different.
+        """Return the confirmed action if it needs no new preview, otherwise None.
 
-        Nothing is where the document has not changed since; and who did not want to wait for a look wants none now.
+        An unexpired confirmation needs none if the CIB is still at `version` or if the user skipped the preview.
         """
         if agreement.until < time.time() or not (agreement.is_unseen or version == agreement.version != UNKNOWN):
             return None
@@ -162,7 +167,10 @@ class OrderQueue:
         return ConfirmedOrder(agreement, replace(found, is_unseen=agreement.is_unseen, is_partial=agreement.is_partial))
 
     def judged(self, agreement: Confirmation, shown: Shown) -> ConfirmedOrder | Shown:
-        """Whether it may begin by what is found out now, or has to be asked again."""
+        """Compare a confirmation with a new preview.
+
+        Return the confirmed action, or the preview if the user must confirm again.
+        """
         late = agreement.until < time.time()
         more = [each for each in shown.preview.interrupts if each not in agreement.interrupts]
         if more or late:
@@ -170,16 +178,16 @@ class OrderQueue:
         return ConfirmedOrder(agreement, shown.preview)
 
     def agreed(self, picture: Picture, expect: str, user: str) -> ConfirmedOrder | Job | Shown:
-        """What `expect` stands for; its job where it was given already. If it would interrupt more by now: what.
+        """Resolve a confirmation token to a confirmed action, its existing job, or a new preview to confirm.
 
-        Raises Failure where it can't be carried out.
+        Raise Failure if the action cannot run.
         """
         agreement = self.agreement(expect, user)
         known = self.begun(agreement) or self.settled(agreement, version_of(picture))
         return known or self.judged(agreement, self.preview(picture, agreement.order, user))
 
     def begin(self, agreed: ConfirmedOrder, backend: Backend, asker: OrderGiver | None = None) -> Job:
-        """Carry it out, once. `asker`: who wants it, for the log."""
+        """Start the job for a confirmed action, at most once. `asker` identifies the user in the audit log."""
         agreement, shown = agreed.agreement, agreed.preview
         known = self.begun(agreement)
         if known is not None:
@@ -195,7 +203,7 @@ class OrderQueue:
         return begun_job
 
     def _carry_out(self, backend: Backend, job: Job, kind: OrderKind, asker: OrderGiver) -> None:
-        """In a thread of its own."""
+        """Run a job in a worker thread and write its audit records."""
         if backend.live:
             self._say(begun(job, asker))
         try:

@@ -1,4 +1,4 @@
-"""What can be done from a page: each order is carried out by the shell's library and has its line there."""
+"""The table of console actions, and conversions between actions and shell commands."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from manage.ground.remedy import Remedy
 
 KINDS = of_resources.KINDS | of_nodes.KINDS | of_cluster.KINDS | of_access.KINDS
 _ALSO = {"crm maintenance off": "resource.ready", "crm maintenance on": "resource.maintenance"}
-"""Commands that mean another action where they are given a name."""
+"""Commands that map to a resource action when they have an argument."""
 _SAME = {("crm", "configure", "property", "maintenance-mode=false"): Order("cluster.ready")}
-"""Other lines for the same."""
+"""Alternative commands for an action."""
 
 
 def kind_of(order: Order) -> OrderKind:
-    """What is to be done. Raises Failure for an order that can't be meant."""
+    """Return the definition of the requested action. Raise Failure if the request is invalid."""
     kind = KINDS.get(order.action)
     if kind is None:
         near = did_you_mean(order.action, list(KINDS)) or f"; expected one of {', '.join(KINDS)}"
@@ -37,7 +37,7 @@ def kind_of(order: Order) -> OrderKind:
 
 
 def command_of(order: Order, kind: OrderKind) -> str:
-    """The line that does the same in a shell; empty where no single one does."""
+    """Return the equivalent shell command, or "" if there is no single command."""
     if not kind.command:
         return ""
     given = (*order.names, order.node) if order.node else order.names
@@ -45,7 +45,7 @@ def command_of(order: Order, kind: OrderKind) -> str:
 
 
 def order_of(remedy: Remedy) -> Order | None:
-    """What a remedy orders; None: only a person can do it."""
+    """Return the console action that implements a remedy, or None if there is none."""
     words = (*remedy.action.split(), *remedy.arguments)
     if words in _SAME:
         return _SAME[words]
@@ -59,14 +59,14 @@ def order_of(remedy: Remedy) -> Order | None:
         if kind.last and rest[-len(kind.last) :] == kind.last:
             rest = rest[: -len(kind.last)]
         elif not all(word.startswith("--") for word in kind.last):
-            continue  # an option may be left out: a shell asks then
+            continue  # Only options may be omitted, because the shell then prompts.
         if len(rest) == (not action.startswith("cluster.")) or (kind.takes_node and len(rest) == 2):
             return Order(action, *rest)
     return None
 
 
 def title_of(order: Order, kind: OrderKind) -> str:
-    """What an order is about, in words."""
+    """Return the display title of an action, including its targets."""
     title = kind.title.replace("{}", ", ".join(order.names))
     if order.action == "resource.ban" and order.node:
         return f"Keep {order.name} from {order.node}"
@@ -75,5 +75,5 @@ def title_of(order: Order, kind: OrderKind) -> str:
 
 
 def damage_of(order: Order, kind: OrderKind) -> str:
-    """What a mistake does; empty: nothing that could not be taken back."""
+    """Return the warning for a dangerous action, or "" for other actions."""
     return kind.damage.replace("{}", order.name)

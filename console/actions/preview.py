@@ -1,4 +1,4 @@
-"""What an order would lead to, before anybody agrees to it: it is tried on a copy, and the policy engine is asked."""
+"""Predicts the effects of an action by applying it to a copy of the CIB and running the scheduler."""
 
 from __future__ import annotations
 
@@ -28,40 +28,38 @@ from manage.simulation.unfenceable_nodes import out_of_reach
 from pengine.collector import paused_collector
 
 NAMELESS = "cluster"
-"""What is typed for a cluster that has no name."""
+"""The confirmation text for a cluster that has no name."""
 
 
 class Preview(Struct, frozen=True):
-    """What follows from an order."""
+    """The predicted effects of an action."""
 
     order: Order
     title: str
-    """What it is about, in words."""
     command: str
-    """The line that does the same in a shell; empty where no single one does."""
+    """The equivalent shell command. Empty if there is no single command."""
     interrupts: tuple[str, ...]
-    """What would not be interrupted without it, in sentences."""
+    """The service interruptions that the action causes."""
     will: tuple[str, ...]
-    """What else the cluster would do on account of it, as `start web on n2`."""
+    """Other steps that the action causes, such as `start web on n2`."""
     no_longer: tuple[str, ...]
-    """What it would do now, and then not."""
+    """Currently planned steps that the action cancels."""
     notes: tuple[str, ...]
-    """What else there is to know."""
     changes: tuple[str, ...]
-    """The lines of the configuration that differ; secrets are masked."""
+    """The configuration diff, with secrets masked."""
     damage: str = ""
-    """What a mistake does. Where it does any, who agrees types `confirm`, and has logged in lately."""
+    """The warning for a dangerous action. If it is set, the user must type `confirm` and have a recent login."""
     confirm: str = ""
     is_unseen: bool = False
-    """Nobody has found out what follows: that would have taken too long."""
+    """Whether the simulation was skipped, so that the effects are unknown."""
     is_partial: bool = False
-    """An access list hides a part of the cluster from whoever asks. What happens there is not told."""
+    """Whether an ACL hides part of the cluster. Effects on that part are not listed."""
     promised: tuple[str, ...] = ()
-    """The resources that are to run on account of it: it is done only if they do."""
+    """The resources that must be running afterwards for the job to succeed."""
 
 
 def unseen(order: Order, kind: OrderKind, cluster: str = "") -> Preview:
-    """What is known of an order without asking anybody. `cluster`: its name."""
+    """Return a preview with the title, command and warning, but no simulated effects."""
     damage = damage_of(order, kind)
     return Preview(
         order, title_of(order, kind), command_of(order, kind), (), (), (), (), (),
@@ -70,12 +68,12 @@ def unseen(order: Order, kind: OrderKind, cluster: str = "") -> Preview:
 
 
 def name_of_cluster(picture: Picture) -> str:
-    """As `cluster-name` says it; empty: it has none."""
+    """Return the `cluster-name` property, or "" if it is not set."""
     return cluster_options(picture.reading.document).values.get("cluster-name", "")
 
 
 def preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
-    """Try an order. Raises Failure, LanguageError where it can't be carried out."""
+    """Simulate an action and return its effects. Raise Failure or LanguageError if it cannot run."""
     with paused_collector():
         return _preview(picture, order, kind)
 
@@ -102,7 +100,7 @@ def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
     if order.action == "node.fence" and order.name == reading.name:
         notes.append(f"{order.name} is the node that answers you: what comes of it is told by the others.")
     after = Picture(replace(reading, document=trial.document, state=None))
-    # A fencing device is used wherever its resource runs, or does not.
+    # Stopping or moving a fence device's resource does not interrupt a service.
     devices = {device.id for device in fencing_devices(reading.document)}
     before, later = frozenset(picture.supposed_steps), frozenset(after.supposed_steps)
     new = [step for step in after.supposed_steps if step not in before]
@@ -124,7 +122,7 @@ def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
 
 
 def _afterwards(picture: Picture, stopping: MemoryBackend) -> list[PlannedStep]:
-    """The second half of a restart: what is stopped need not start where it was."""
+    """Return the steps of the start phase of a restart, which may place resources on other nodes."""
     if not picture.is_whole:
         return []
     stopped = StatusCopy(stopping.name, stopping.read())
@@ -134,7 +132,7 @@ def _afterwards(picture: Picture, stopping: MemoryBackend) -> list[PlannedStep]:
 
 
 def _let_go(now: Picture, then: Picture) -> list[str]:
-    """What runs and would not be configured any more: whatever the order is called, that is a removal."""
+    """Return the running resources that the action removes from the configuration."""
     left = frozenset(primitives(then.copy.root))
     gone = {name for name in primitives(now.copy.root) if name not in left}
     running = {each.id for view in now.glance.resources for each in view.primitives() if each.nodes} if gone else set()
@@ -142,7 +140,7 @@ def _let_go(now: Picture, then: Picture) -> list[str]:
 
 
 def _changes(now: WorkingCopy, then: WorkingCopy) -> Iterator[str]:
-    """The lines that differ, of those objects alone that do: in a large configuration all would take seconds."""
+    """Yield the diff of the changed objects. Comparing a whole large configuration would take seconds."""
     names = touched_names(WorkingCopy.between(now.cib, then.cib))
     old, new = (text_of(copy, [each for name in names for each in copy.find_all(name)]) for copy in (now, then))
     for line in differences(old, new, ("now", "then"), 0):

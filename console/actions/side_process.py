@@ -1,6 +1,6 @@
-"""Work that may take seconds, in a process of its own: nobody else's page waits for it, and it can be given up.
+"""Runs slow computations in child processes, so that they can be cancelled and do not block pages.
 
-The process is a fork of this one, so that it has the document already. It can only return a value.
+Each child is forked and therefore already has the CIB. Its only output is a return value.
 """
 
 from __future__ import annotations
@@ -24,15 +24,15 @@ from manage.ground.failure import Failure
 
 Result = TypeVar("Result")
 PROCESSOR_S_MAX = 80
-"""Then the kernel ends the process."""
+"""The CPU time after which the kernel kills a child."""
 ELAPSED_S_MAX = 90.0
-"""Then it is given up. A lock that another thread had at the fork is never free in the new process."""
+"""The wall-clock timeout of a child. A child can deadlock on a lock that another thread held during the fork."""
 AT_ONCE_MAX = 4
 _FOUND, _REFUSED = b"+", b"-"
 
 
 class _Refusal(msgspec.Struct):
-    """A refusal on its way between the processes."""
+    """A Failure, serialised for transfer from the child to the parent."""
 
     rc: int
     text: str
@@ -40,14 +40,17 @@ class _Refusal(msgspec.Struct):
 
 
 class Apart(Generic[Result]):
-    """Pieces of work that each return a `kind`, a few at a time."""
+    """Runs a limited number of computations concurrently in forked children. Each returns a value of type `kind`."""
 
     def __init__(self, engine: Engine, kind: type[Result]) -> None:
         self._engine, self._kind = engine, kind
         self._room = asyncio.Semaphore(AT_ONCE_MAX)
 
     async def run(self, prepare: Callable[[], Callable[[], Result]]) -> Result:
-        """`prepare` runs in the engine and returns the work. Raises Failure. Cancelled, it ends the process."""
+        """Call `prepare` in the page thread, then run the function that it returns in a child.
+
+        Raise Failure on errors. Cancellation kills the child.
+        """
         async with self._room:
             forking = asyncio.ensure_future(self._engine.run(lambda: _fork(prepare())))
             try:
@@ -74,7 +77,7 @@ class Apart(Generic[Result]):
 
 
 def _fork(work: Callable[[], object]) -> tuple[int, int]:
-    """Begin the work in a process; its id, and where its answer comes."""
+    """Fork a child that runs `work`. Return its PID and the read end of its result pipe."""
     answers, answering = os.pipe()
     process = os.fork()
     if process == 0:
@@ -85,9 +88,9 @@ def _fork(work: Callable[[], object]) -> tuple[int, int]:
 
 
 def _work(work: Callable[[], object], answering: int) -> NoReturn:
-    """In the new process, which ends with it. Whatever happens: nothing of the first one's may be done here."""
+    """Run `work` in the child, write the result and exit. Control must never return to the parent's code."""
     try:
-        # What browsers are connected to would stay open as long as this process has it.
+        # Inherited descriptors would keep browser connections open.
         os.closerange(3, answering)
         os.closerange(answering + 1, resource.getrlimit(resource.RLIMIT_NOFILE)[0])
         signal.set_wakeup_fd(-1)
@@ -102,13 +105,13 @@ def _work(work: Callable[[], object], answering: int) -> NoReturn:
         with open(answering, "wb") as file:
             file.write(answer)
     except Exception:
-        os.write(2, traceback.format_exc().encode())  # a fault of ours; whoever asked hears that there is no answer
+        os.write(2, traceback.format_exc().encode())  # The parent reports the missing result.
     finally:
         os._exit(0)
 
 
 async def _all_of(pipe: int) -> bytes:
-    """What comes until the other side has closed it."""
+    """Read a pipe until end of file."""
     loop, found, ended = asyncio.get_running_loop(), bytearray(), asyncio.Event()
 
     def receive() -> None:
@@ -127,10 +130,10 @@ async def _all_of(pipe: int) -> bytes:
 
 
 def _end(process: int, pipe: int) -> None:
-    """It has answered, or nobody waits for its answer any more."""
+    """Close the result pipe, then kill and reap the child."""
     os.close(pipe)
     os.kill(process, signal.SIGKILL)
-    # Giving back the memory of a large one takes a while.
+    # A large process takes a while to release its memory.
     asyncio.get_running_loop().run_in_executor(None, os.waitpid, process, 0)
 
 

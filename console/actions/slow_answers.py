@@ -1,4 +1,4 @@
-"""Answers that take seconds. Whoever asks can do without one after a while, and find it again later."""
+"""Background computations whose result a client can collect in a later request."""
 
 from __future__ import annotations
 
@@ -12,23 +12,23 @@ from console.page_thread import Engine
 
 Result = TypeVar("Result")
 OF_ONE_MAX = 2
-"""So many are looked for at the same time for one user; for a further one the oldest is given up."""
+"""The maximum number of computations per user. Starting another cancels the oldest."""
 FRESH_S = 30.0
-"""One that nobody came back for is looked for anew after so long."""
+"""The age at which an uncollected result is computed again."""
 Key = tuple[str, Hashable]
-"""Who asks, and for what."""
+"""The user and the query that identify a computation."""
 
 
 class Asking(Generic[Result]):
-    """For answers that are each a `kind`."""
+    """Tracks background computations by user and query. Each returns a value of type `kind`."""
 
     def __init__(self, engine: Engine, kind: type[Result]) -> None:
         self._apart = Apart(engine, kind)
         self._asked: dict[Key, tuple[asyncio.Task[Result], float]] = {}
-        """With the time when each was asked for."""
+        """Each computation with its start time."""
 
     async def find(self, key: Key, prepare: Callable[[], Callable[[], Result]], within_s: float) -> Result | None:
-        """The answer; None: it is not known yet. `prepare`: see `Apart.run`. Raises Failure."""
+        """Start or join a computation and return its result, or None after `within_s`. Raise Failure if it failed."""
         task = self._known(key) or self._begin(key, prepare)
         await asyncio.wait((task,), timeout=within_s)
         if not task.done():
@@ -37,7 +37,7 @@ class Asking(Generic[Result]):
         return None if task.cancelled() else task.result()
 
     async def is_found(self, key: Key, within_s: float) -> bool:
-        """Whether there is nothing to be waited for any more. The answer stays for who asks next."""
+        """Wait up to `within_s` and return whether the computation is no longer running. The result is not consumed."""
         task = self._known(key)
         return task is None or bool((await asyncio.wait((task,), timeout=within_s))[0])
 
@@ -51,6 +51,6 @@ class Asking(Generic[Result]):
         for old in others[: max(0, len(others) + 1 - OF_ONE_MAX)]:
             self._asked.pop(old)[0].cancel()
         task = asyncio.create_task(self._apart.run(prepare))
-        task.add_done_callback(lambda done: done.cancelled() or done.exception())  # whoever asked may be gone
+        task.add_done_callback(lambda done: done.cancelled() or done.exception())  # The client may be gone.
         self._asked[key] = task, time.monotonic()
         return task

@@ -1,4 +1,4 @@
-"""A backend for changes of the configuration alone: in a large cluster most of the document is status."""
+"""A backend that omits the status section, which makes up most of a large cluster's CIB."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from manage.backend import Backend
 
 
 class WithoutStatus(Backend):
-    """Reads what another backend has but for the status, and changes that one."""
+    """A backend wrapper that reads only the configuration and passes writes through."""
 
     def __init__(self, backend: Backend) -> None:
         self._backend = backend

@@ -1,4 +1,4 @@
-"""What the console tells, as plain values with numbers for times: JSON is made of them, and so are the pages.
+"""The view models from which the console builds pages and JSON responses. Times are numbers.
 
-Within version 1 of the API fields are added and none is taken away or gets another meaning.
+Within version 1 of the API, fields may be added, but none is removed or changes its meaning.
 """

@@ -1,4 +1,4 @@
-"""Who may do what in the cluster: users with their roles in words, as the screen 'Access' tells it."""
+"""View models for the Access page: users, their ACL roles and their permissions."""
 
 from __future__ import annotations
 
@@ -27,23 +27,23 @@ from manage.ground.errors import LanguageError
 from manage.ground.failure import Failure
 
 UNKNOWN = "unknown"
-"""The role of somebody who may not read what the lists say of him."""
+"""The role shown when the viewer cannot read the ACLs."""
 _MAY_NOT_KNOW = "has lists that are not shown here"
 _NOT_LISTED = "may do everything, as no list holds for this user"
 
 
-# What a user may do in the cluster: each deed is tried with his rights, on a copy.
+# Permissions are determined by attempting each task as the user on a copy of the CIB.
 
 
 class PermittedTask(Struct, frozen=True):
-    """One thing that somebody may do or not."""
+    """An administrative task, and whether a user may perform it."""
 
     words: str
     allowed: bool
 
 
 class TrialAs(MemoryBackend):
-    """A copy that a user changes, with his rights."""
+    """An in-memory backend that enforces one user's ACLs."""
 
     def __init__(self, document: Document, subject: Subject) -> None:
         super().__init__(document)
@@ -58,7 +58,7 @@ class TrialAs(MemoryBackend):
 
 
 def deeds(document: Document, subject: Subject) -> list[PermittedTask]:
-    """What his lists let a user do once they hold, be they enabled or not. `document`: the whole one."""
+    """Return which tasks a user could perform with ACLs enabled. `document` must be the unfiltered CIB."""
     trial = MemoryBackend(document)
     set_property(trial, "enable-acl", "true")
     strict = trial.document
@@ -68,7 +68,7 @@ def deeds(document: Document, subject: Subject) -> list[PermittedTask]:
 
 
 def _all(document: Document, subject: Subject) -> Iterator[tuple[str, bool]]:
-    """Each deed is tried with the first resource and node that there are."""
+    """Yield each task and whether it is allowed, using the first resource and node as samples."""
     access, copy = Access(document, subject), read_copy(MemoryBackend(document))
     resource = next(iter(copy.names("primitive", "group", "clone", "bundle")), "")
     node = next(iter(copy.node_names()), "")
@@ -84,7 +84,8 @@ def _all(document: Document, subject: Subject) -> Iterator[tuple[str, bool]]:
 
     def role(backend: Backend) -> None:
         edit(backend, lambda copy: set_meta_of(copy, resource, "target-role", "Started"))
-        edit(backend, lambda copy: set_meta_of(copy, resource, "target-role", "Stopped"))  # one is another than now
+        # At least one of the two values is a change.
+        edit(backend, lambda copy: set_meta_of(copy, resource, "target-role", "Stopped"))
 
     def ban(backend: Backend) -> None:
         constraint = f'<rsc_location id="cli-ban-{resource}-trial" rsc="{resource}" node="{node}" score="-INFINITY"/>'
@@ -114,55 +115,55 @@ def _all(document: Document, subject: Subject) -> Iterator[tuple[str, bool]]:
 
 
 class ClusterUser(Struct, frozen=True):
-    """Somebody who can get in to the cluster from somewhere."""
+    """A user who has credentials for the cluster or is named in an ACL."""
 
     name: str
     ways: list[str]
-    """By what he gets in, in words; empty: only a list names him."""
+    """The user's authentication methods. Empty if the user appears only in an ACL."""
     role: str
-    """look, operate, all, nothing, own (lists that were written by hand) or unknown: what the lists say of him."""
+    """The ACL role: look, operate, all, nothing, own (custom ACLs) or unknown."""
     words: str
-    """The same as a clause behind his name."""
+    """A description of the role, phrased to follow the user's name."""
     lists_hold: bool
-    """Whether they hold for him now; else he may do everything."""
+    """Whether ACLs currently apply to the user. If not, the user has full access."""
     groups: tuple[str, ...] = ()
-    """On this node; lists may name them too."""
+    """The user's groups on this node, which ACLs can also refer to."""
 
 
 class AccessScreen(Struct, frozen=True):
-    """All that the screen says."""
+    """The content of the Access page."""
 
     lists: bool
-    """Whether access lists hold (enable-acl)."""
+    """Whether ACLs are enabled (enable-acl)."""
     whole: bool
-    """Of all users, and not of the one alone who asks."""
+    """Whether all users are listed, rather than only the viewer."""
     users: list[ClusterUser]
     logins: list[ActiveLogin]
     tokens: dict[str, list[TokenOf]]
-    """By user."""
+    """The API tokens of each user."""
     certificate: Certificate | None
 
 
 class UserRights(Struct, frozen=True):
-    """What one user may do."""
+    """The permissions of one user."""
 
     user: ClusterUser
     deeds: list[PermittedTask]
-    """What the lists let him do, once they hold; empty where they can't be read here."""
+    """The user's permissions when ACLs are enabled. Empty if the viewer cannot read the ACLs."""
 
 
 Groups = Mapping[str, tuple[str, ...]]
-"""By user."""
+"""The group names of each user."""
 
 
 def named_by_lists(picture: Picture) -> list[str]:
-    """Users for whom there is a list."""
+    """Return the users who have an ACL."""
     section = picture.reading.document.section("acls")
     return [] if section is None else [target.get("id") or "" for target in section.iterchildren("acl_target")]
 
 
 def members() -> list[str]:
-    """Users who may use the cluster on this node. It may ask a directory service, and so take long."""
+    """Return the members of the cluster's Unix group. This can block on a directory service."""
     try:
         return grp.getgrnam(GROUP).gr_mem
     except KeyError:
@@ -170,7 +171,7 @@ def members() -> list[str]:
 
 
 def who(picture: Picture, register: AccessRegister, asker: str, groups: Groups) -> AccessScreen:
-    """Everybody who is known, or the one alone who asks. `groups`: of all users of whom it tells."""
+    """Build the Access page for the users whom the viewer may see. `groups` must cover all of them."""
     document = picture.reading.document
     named = {person.name: _ways(person) for person in register.people}
     if register.whole:
@@ -191,7 +192,7 @@ def who(picture: Picture, register: AccessRegister, asker: str, groups: Groups) 
 
 
 def rights(picture: Picture, everybody: AccessScreen, name: str) -> UserRights:
-    """What somebody may do. Raises Failure for who is not known, or not to the one who asks."""
+    """Return a user's permissions. Raise Failure if the user is unknown or hidden from the viewer."""
     user = next((each for each in everybody.users if each.name == name), None)
     if user is None:
         raise Failure(exit_codes.NO_SUCH, f"no user '{name}' is known here")
@@ -211,7 +212,7 @@ def _user(document: Document, subject: Subject, ways: list[str]) -> ClusterUser:
 
 
 def _ways(person: Person) -> list[str]:
-    """How a remote user gets in."""
+    """Return the authentication methods of a remote user."""
     ways = ["password"] if person.password else []
     for count, what in ((person.certificates, "certificate"), (len(person.tokens), "token")):
         if count:

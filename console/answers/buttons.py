@@ -1,4 +1,4 @@
-"""What can be done with a resource, a node or the cluster as it is now: the buttons of its page."""
+"""Selects the action buttons for a resource, a node or the cluster in its current state."""
 
 from __future__ import annotations
 
@@ -16,32 +16,31 @@ from manage.tickets import tickets
 
 
 class Choice(Struct, frozen=True):
-    """One button."""
+    """A button label and the action that it requests."""
 
     words: str
     order: Order
 
 
 def choices(picture: Picture, orders: Iterator[Order]) -> list[Choice]:
-    """The buttons for these orders, without what whoever looks may not do, or only a running cluster can where there is
-    none; none where nothing can be changed."""
+    """Return buttons for the actions that are available to the viewer."""
     return [Choice(_words(each), each) for each in orders if is_possible(picture, each)]
 
 
 def is_possible(picture: Picture, order: Order) -> bool:
-    """Whether whoever looks can give an order, as far as that is known without trying it."""
+    """Return whether the viewer can request an action, as far as is known without attempting it."""
     has_cluster = picture.reading.live is not None or not needs_cluster(KINDS[order.action])
     return has_cluster and not picture.read_only and offers(picture, order)
 
 
 def _words(order: Order) -> str:
-    """A ticket has no page of its own, whose name would say which one is meant."""
+    """Return the button label. Ticket labels include the name, because tickets have no page of their own."""
     kind = KINDS[order.action]
     return title_of(order, kind) if order.action.startswith("ticket.") else kind.words
 
 
 def for_resource(picture: Picture, view: ResourceView, *, has_failed: bool) -> Iterator[Order]:
-    """What is of use first. Instances and what the configuration has no more are left out."""
+    """Yield the actions for a resource, most useful first. Internal and orphaned resources have none."""
     if picture.copy.find(view.id) is None or view.internal:
         return
     if has_failed:
@@ -68,7 +67,7 @@ def for_resource(picture: Picture, view: ResourceView, *, has_failed: bool) -> I
 
 
 def at_a_glance(picture: Picture, view: ResourceView) -> list[Choice]:
-    """Those of a resource that stand beside its name in a list."""
+    """Return the buttons that appear next to a resource in a list."""
     if view.internal or view.orphaned or view.not_run or view.kind == "replica":
         return []
     runs = bool(view.running_on()) and not view.disabled
@@ -78,7 +77,7 @@ def at_a_glance(picture: Picture, view: ResourceView) -> list[Choice]:
 
 
 def for_node(view: NodeView, *, has_device: bool = False) -> Iterator[Order]:
-    """Switching it on; standby and maintenance, or their end; fencing, and that it is off already."""
+    """Yield the power, standby, maintenance and fencing actions that apply to a node."""
     if has_device and view.kind != "guest" and not (view.online or view.unclean or view.pending):
         yield Order("node.switch-on", view.name)
     yield Order("node.online" if view.standby else "node.standby", view.name)
@@ -90,7 +89,7 @@ def for_node(view: NodeView, *, has_device: bool = False) -> Iterator[Order]:
 
 
 def for_cluster(picture: Picture) -> Iterator[Order]:
-    """Maintenance, or its end; what its tickets may become; everything off, and on again."""
+    """Yield the maintenance, stop-all and ticket actions that apply to the cluster."""
     summary = picture.glance.summary
     yield Order("cluster.ready" if summary.maintenance_mode else "cluster.maintenance")
     yield Order("cluster.start-all" if summary.stop_all else "cluster.stop-all")

@@ -1,4 +1,4 @@
-"""All constraints, a row for each."""
+"""View models for the list of constraints."""
 
 from __future__ import annotations
 
@@ -16,28 +16,28 @@ _NAMING = ("first", "then", "rsc", "with-rsc")
 
 
 class Constraint(Struct, frozen=True):
-    """One of them."""
+    """One row in the list of constraints."""
 
     id: str
     kind: str
     """location, colocation, order or rsc_ticket."""
     resources: tuple[str, ...]
-    """Those that it names."""
+    """The resources that the constraint refers to."""
     text: str
-    """In the language of crm."""
+    """The constraint in crm syntax."""
     is_left_over: bool
-    """From a move or a ban."""
+    """Whether a move or ban created the constraint."""
 
 
 class Constraints(Struct, frozen=True):
-    """The first ROWS_MAX of those that fit."""
+    """The first 500 matching constraints and the total number of matches."""
 
     constraints: list[Constraint]
     total: int
 
 
 def constraints(picture: Picture, text: str = "") -> Constraints:
-    """Those with `text` in their id, their kind, their node or one of their resources. Raises Failure."""
+    """Return the constraints whose ID, type, node or resources contain `text`. Raises Failure."""
     copy = picture.copy
     fitting = [
         each

@@ -1,4 +1,4 @@
-"""Fencing: who waits for it now and what was tried, what would switch each node off, and what was done."""
+"""View models for the Fencing page: unclean nodes, fence devices and fencing history."""
 
 from __future__ import annotations
 
@@ -26,31 +26,31 @@ HISTORY_MAX = 50
 
 
 class Attempt(Struct, frozen=True):
-    """One fencing. Times are seconds since the epoch."""
+    """One fencing attempt. Times are in seconds since the epoch."""
 
     target: str
     at: int
-    """When it was over, or asked for where it goes on; 0: not known."""
+    """The completion time, or the request time of a pending attempt. 0 if unknown."""
     state: FencingState
     text: str
-    """What was done, or tried, and by what."""
+    """A description of the attempt, including the device."""
     reason: str
-    """Why it failed; empty: it did not, or nobody said."""
+    """The failure reason, if one is known."""
     wanted: str
-    """By whom, or why."""
+    """The requester or the cause of the fencing."""
 
 
 class Lost(Struct, frozen=True):
-    """A node that may still run: what it had starts nowhere else before that is known."""
+    """An unclean node. Its resources cannot start elsewhere until it has been fenced."""
 
     name: str
     state: str
     is_heard: bool
-    """The cluster hears it, and can't have it stop what it has."""
+    """Whether the node is still online, for example after a failed stop."""
     waits: tuple[str, ...]
-    """What the cluster will do once it is off."""
+    """The recovery steps that are waiting for the node to be fenced."""
     attempts: tuple[Attempt, ...]
-    """The newest first."""
+    """The attempts since the last successful fencing, newest first."""
     reached_by: tuple[str, ...]
     choices: list[Choice]
 
@@ -61,34 +61,34 @@ class Lost(Struct, frozen=True):
 
 
 class Reach(Struct, frozen=True):
-    """What switches a node off."""
+    """The devices that can fence a node."""
 
     node: str
     state: str
     levels: tuple[tuple[str, ...], ...]
-    """Tried one after the other; the devices of one have to succeed together."""
+    """The fencing levels in the order in which they are tried. All devices in a level must succeed."""
     has_levels: bool
-    """They are configured; else each device that reaches the node is enough."""
+    """Whether a fencing topology is configured. If not, any one device is sufficient."""
     trouble: str = ""
 
 
 class DeviceRow(Struct, frozen=True):
-    """A device as a resource, and what it fences."""
+    """The status and targets of a fence device."""
 
     resource: Row
     nodes: tuple[str, ...]
-    """Those that it names; empty: it is asked."""
+    """The configured targets. Empty if the device is queried for them."""
 
 
 class Fencing(Struct, frozen=True):
-    """All about it."""
+    """The fencing configuration, status and history of the cluster."""
 
     enabled: bool
     lost: list[Lost]
     nodes: list[Reach]
     devices: list[DeviceRow]
     by_watchdog: bool
-    """Nodes that are cut off reset themselves, too."""
+    """Whether isolated nodes also reset themselves with a watchdog."""
     history: list[Attempt]
     choices: list[Choice]
     findings: list[Trouble]
@@ -115,7 +115,7 @@ def _counted(attempts: Iterable[Attempt]) -> list[tuple[Attempt, int]]:
 
 
 def fencing(picture: Picture) -> Fencing:
-    """What there is to know. Raises Failure."""
+    """Build the content of the Fencing page. Raises Failure."""
     status, document = picture.glance, picture.reading.document
     configured = devices_of(document, concurrent=True)
     known = [Device(each.id, each.type, each.parameters) for each in fencing_devices(document)]
@@ -160,7 +160,7 @@ def _lost(picture: Picture, node: NodeView, reached_by: tuple[str, ...]) -> Lost
 
 
 def _waiting(picture: Picture, node: str) -> Iterator[str]:
-    """What is done on account of its loss."""
+    """Yield the failovers that are waiting for a node to be fenced."""
     for change in picture.summary.resources:
         if change.origin == node and change.destination not in (None, node):
             yield f"{change.resource} starts on {change.destination}"

@@ -1,4 +1,4 @@
-"""What is wrong, why, and what helps: the findings of the shell, in parts that a page can set apart."""
+"""View models for health findings, each split into its problem, cause and remedies."""
 
 from __future__ import annotations
 
@@ -18,30 +18,30 @@ from manage.status.service_findings import names_of
 ALL_WELL = "All is well"
 INCOMPLETE = "No problem was found, but some checks were not run"
 OFF, BUSY = "off", "busy"
-"""Levels beside those of findings: stopped on request or not known, and changing at this moment."""
+"""Additional display levels: OFF for stopped on request or unknown, and BUSY for changing."""
 _WAYS_MAX = 3
-"""The page of the resource has all."""
+"""The maximum number of remedies per finding. The resource's page lists all of them."""
 
 
 class Trouble(Struct, frozen=True):
-    """One finding. `level`: wrong (needs somebody now), risk (before the next failure), ? (not looked at) or well."""
+    """One health finding. `level` is wrong (critical), risk (warning), ? (not checked) or well (OK)."""
 
     level: str
     text: str
     cause: str
-    """Empty: it is its own cause, or it is not known."""
+    """The underlying cause. Empty if there is none or it is unknown."""
     ways: tuple[Way, ...]
     last: int | None
-    """When something failed for the last time, in seconds since the epoch; null: nothing did, or it is not known."""
+    """The time of the latest related failure in seconds since the epoch, or null."""
     resources: tuple[str, ...]
     node: str
-    """What it is about, where it is about any: the one that has the cause comes first."""
+    """The affected node, if any. In `resources`, the resource that caused the problem comes first."""
     is_mending: bool = False
-    """It is wrong, and the cluster is at work on it: nobody is needed yet."""
+    """Whether the cluster is recovering automatically, so that no intervention is needed yet."""
     is_about_fencing: bool = False
-    """It is over when a node is known to be off."""
+    """Whether the problem will be resolved when a node has been fenced."""
     deed: str = ""
-    """The change of the configuration that it comes of, as `changed` of a version names it; empty: of none."""
+    """The configuration change that caused the finding, as listed in `Version.changed`. Empty if there is none."""
     code: str = ""
     """A stable identifier, such as `nodes.standby`."""
     check: str = ""
@@ -52,28 +52,28 @@ class Trouble(Struct, frozen=True):
 
 
 class Health(Struct, frozen=True):
-    """All findings, the worst first. `level` is the worst of them."""
+    """All health findings, most severe first. `level` is the highest severity."""
 
     sentence: str
     level: str
     findings: list[Trouble]
     state: str = ""
-    """The number of the state that this is of."""
+    """The CIB version on which the findings are based."""
     tone: str = ""
-    """As `level`, but busy where the cluster is at work on all that is wrong, and off where little is known."""
+    """The display level. It equals `level`, but is busy during automatic recovery and off if information is missing."""
     checks: list[CheckResult] = []
 
 
-@lru_cache(maxsize=1)  # every page begins with it
+@lru_cache(maxsize=1)  # Every page header needs the result.
 def health(picture: Picture) -> Health:
-    """What there is to say about the whole cluster. Raises Failure."""
+    """Return the health summary and findings of the cluster. Raises Failure."""
     status = picture.glance
     names = {each.id for view in status.resources for each in (view, *view.primitives())}
     names |= {each.name for each in status.services} | {each.name for each in status.nodes}
     waiting = {name for each in status.services if each.awaited for name in names_of(each)}
     waiting |= {node.name for node in status.nodes if node.unclean}
     troubles = [_trouble(picture, finding, names, waiting) for finding in picture.findings]
-    # What only has to be waited for comes after what somebody can do something about.
+    # Within a level, findings that the user can act on come first.
     troubles.sort(key=lambda each: (LEVELS.index(each.level), bool(each.resources) and not each.ways))
     sentence = _sentence(troubles, status) or _without_problems(troubles, picture)
     level = troubles[0].level if troubles else WELL
@@ -119,9 +119,12 @@ def _sentence(troubles: list[Trouble], status: ClusterStatus) -> str:
 
 
 def _trouble(picture: Picture, finding: Finding, names: set[str], waiting: set[str]) -> Trouble:
-    """`names`: of all resources and nodes; `waiting`: of those that wait for a fencing."""
+    """Convert a finding for display.
+
+    `names` holds all resource and node names, and `waiting` those that are blocked by fencing.
+    """
     ways = [way(picture, finding.remedy)] if finding.remedy is not None else []
-    ways = [each for each in ways if each.resource not in finding.resources]  # that one is linked anyway
+    ways = [each for each in ways if each.resource not in finding.resources]  # These already have links.
     if not ways and finding.level == WRONG and finding.resources and not finding.is_mending:
         ways = [way(picture, each) for each in picture.ways_out(finding.resources[0])[:_WAYS_MAX]]
     failed = [one.last_change or 0 for one in picture.glance.failures if one.resource in finding.resources[:1]]

@@ -1,4 +1,4 @@
-"""Incidents as pages tell them, and what they add up to. Times are seconds since the epoch."""
+"""View models for incidents and availability. Times are in seconds since the epoch."""
 
 from __future__ import annotations
 
@@ -15,59 +15,59 @@ TOLD_MAX = 200
 
 
 class Away(Struct, frozen=True):
-    """One service in one incident."""
+    """The downtime of one service during an incident."""
 
     service: str
     how_long: str
-    """In words, with both bounds."""
+    """The minimum and maximum downtime as display text."""
     back_on: tuple[str, ...]
     is_over: bool
 
 
 class IncidentView(Struct, frozen=True):
-    """One incident."""
+    """An incident with its cause, events and service downtime."""
 
     id: int
-    """When it began, in milliseconds."""
+    """The start time in milliseconds, which identifies the incident."""
     began: float
     ended: float | None
-    """null: it is not over."""
+    """The end time, or null if the incident is ongoing."""
     level: str
-    """wrong: it is not over; off: it was planned; else risk."""
+    """The display level: off if planned, wrong if ongoing, otherwise risk."""
     cause: str
     text: str
-    """All of it in one sentence."""
+    """A description of the whole incident."""
     steps: list[tuple[float, str, int]]
-    """When, what, and how often."""
+    """The time, description and repeat count of each event."""
     away: list[Away]
     left: list[str]
-    """What was left to do at its end."""
+    """The tasks that remained when the incident ended."""
     seen_by: list[str]
     events: list[Occurrence]
     """The code and fields of each step. The first is the cause."""
 
 
 class Record(Struct, frozen=True):
-    """Of a time frame."""
+    """The incidents and service availability in a time range."""
 
     since: float
     until: float
     incidents: list[IncidentView]
-    """The newest TOLD_MAX, these first."""
+    """Up to 200 incidents, newest first."""
     total: int
     availability: list[Availability]
-    """Of the services that were away."""
+    """The availability of each service that had an outage."""
     missing: dict[str, str]
-    """Nodes that could not be asked, each with why."""
+    """The nodes that could not be queried, each with the reason."""
 
 
 def last_incidents(picture: Picture) -> list[IncidentView]:
-    """The newest first."""
+    """Return the most recent incidents, newest first."""
     return [told(each, picture.at * 1000) for each in picture.contact.incidents] if picture.contact is not None else []
 
 
 def record(found: Incidents, text: str = "") -> Record:
-    """`text`: only what has that in it."""
+    """Return the incidents and availability figures that contain the search string `text`."""
     every = [told(each, found.until) for each in reversed(found.incidents)]
     fitting = [each for each in every if text.lower() in each.text.lower()]
     figures = [each for each in availability(found, ()) if text.lower() in each.service.lower()]
@@ -75,7 +75,7 @@ def record(found: Incidents, text: str = "") -> Record:
 
 
 def told(incident: Incident, now_ms: int) -> IncidentView:
-    """As it is known at a time."""
+    """Convert an incident for display. Ongoing downtime is counted up to `now_ms`."""
     level = OFF if incident.is_planned else RISK if incident.ended else WRONG
     return IncidentView(
         incident.began, incident.began / 1000, incident.ended / 1000 or None, level, incident.cause,

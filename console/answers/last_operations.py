@@ -1,4 +1,4 @@
-"""What was done last, by the histories that the nodes keep of their resources."""
+"""View models for recent resource operations, taken from the operation history in the CIB."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from manage.status.model import ClusterStatus
 
 
 class Event(Struct, frozen=True):
-    """An operation with its result. `at` in seconds since the epoch."""
+    """A resource operation and its result. `at` is in seconds since the epoch."""
 
     at: int
     resource: str
@@ -19,11 +19,14 @@ class Event(Struct, frozen=True):
     failed: bool
     took_ms: int | None
     reason: str = ""
-    """What its agent said of a failure."""
+    """The agent's exit reason, if the operation failed."""
 
 
 def events(status: ClusterStatus, resource: str = "", limit: int = 0) -> list[Event]:
-    """The newest first, `limit` at the most (0: all); of one resource, or of all without what changed nothing."""
+    """Return up to `limit` operations (0 for all), newest first.
+
+    Successful probes and monitors are included only if `resource` is given.
+    """
     reasons = {(each.node, each.resource, each.call): each.reason for each in status.failures}
     found = [
         Event(
@@ -37,12 +40,12 @@ def events(status: ClusterStatus, resource: str = "", limit: int = 0) -> list[Ev
         for operation in history.operations
         if operation.last_change
     ]  # fmt: skip
-    found = list(dict.fromkeys(found))  # a failure stands in two entries
+    found = list(dict.fromkeys(found))  # A failure has two history entries.
     found = [event for event in found if resource or event.failed or event.task not in ("probe", "monitor")]
     found.sort(key=lambda event: event.at, reverse=True)
     return found[:limit] if limit else found
 
 
 def _expected(task: str) -> tuple[int, ...]:
-    """What an agent answers when all is well: monitors of what is promoted say so."""
+    """Return the OCF exit codes that count as success for an operation."""
     return (0, 7, 8) if task == "probe" else (0, 8) if task == "monitor" else (0,)

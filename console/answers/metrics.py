@@ -1,7 +1,7 @@
-"""Figures for Prometheus, by the names of ha_cluster_exporter, so that what people have built on those goes on.
+"""Prometheus metrics, named as in ha_cluster_exporter so that existing dashboards and alerts keep working.
 
-The format is Prometheus' text format 0.0.4. A line is there for each possible state, with 1 or 0, as the
-exporter has them. What begins with `pacekeeper_` is our own.
+The output uses text format 0.0.4. Each possible state has a sample of 1 or 0. Metrics that start with `pacekeeper_` are
+additions.
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ from pengine.explain.service_values import STATES
 
 TYPE = "text/plain; version=0.0.4; charset=utf-8"
 _KINDS = {"cluster": "member"}
-"""Pacemaker's words for what nodes are; others are the same."""
+"""The node types that have a different name in Pacemaker."""
 
 
 def metrics(picture: Picture, disks: Disks | None = None) -> str:
-    """All figures. Raises Failure."""
+    """Render all metrics. Raises Failure."""
     status, document = picture.status, picture.reading.document
     contact, drbd = picture.contact, _drbd_resources(disks)
     lines = [
@@ -66,7 +66,7 @@ def metrics(picture: Picture, disks: Disks | None = None) -> str:
 
 
 Sample = tuple[dict[str, str], str]
-"""Labels and a value."""
+"""The labels and value of one metric sample."""
 
 
 def _family(
@@ -77,7 +77,7 @@ def _family(
     found = {
         ",".join(f'{label}="{_escaped(each)}"' for label, each in labels.items()): value for labels, value in samples
     }
-    for labels, value in found.items():  # of each set of labels one
+    for labels, value in found.items():  # Each label set may appear only once.
         yield f"{prefix}{name}{{{labels}}} {value}" if labels else f"{prefix}{name} {value}"
 
 
@@ -232,7 +232,7 @@ def _thresholds(status: ClusterStatus) -> Iterator[Sample]:
 
 
 def _locations(document: Document) -> Iterator[Sample]:
-    """Those that name a node; a rule has no score of its own."""
+    """Yield the scores of location constraints that name a node. Rule-based constraints have no single score."""
     section = document.section("constraints")
     for each in node_locations(section if section is not None else ()):
         if each.score:
@@ -281,7 +281,7 @@ class _Peer(msgspec.Struct, rename={"node": "peer-node-id", "role": "peer-role"}
 
 
 class _Replicated(msgspec.Struct):
-    """A resource of DRBD's, as `drbdsetup status --json` tells it."""
+    """A DRBD resource as reported by `drbdsetup status --json`."""
 
     name: str
     role: str = ""
@@ -308,7 +308,7 @@ _OF_PEERS = {
 
 
 def _drbd_resources(disks: Disks | None) -> list[_Replicated] | None:
-    """None: they are not told."""
+    """Parse the DRBD status. Return None if it is missing or invalid."""
     try:
         return from_json(disks.drbd or b"", list[_Replicated]) if disks is not None else None
     except msgspec.DecodeError:

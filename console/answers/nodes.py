@@ -1,4 +1,4 @@
-"""What nodes do, what runs there, and what switches them off."""
+"""View models for nodes: their state, resources and fence devices."""
 
 from __future__ import annotations
 
@@ -19,30 +19,30 @@ from manage.status.model import ClusterStatus, NodeView
 
 
 class Node(Struct, frozen=True):
-    """A node at a glance."""
+    """The summary of a node's state."""
 
     name: str
     kind: str
     """cluster, remote or guest."""
     state: str
-    """In Pacemaker's words."""
+    """The node state as Pacemaker displays it."""
     level: str
-    """wrong, risk, well, busy (it is joining or leaving) or off (its resource is stopped on request)."""
+    """The display level: wrong, risk, well, busy (joining or leaving) or off (its resource is stopped on request)."""
     coordinator: bool
     health: str
-    """green, yellow or red, by its health attributes."""
+    """The node health: green, yellow or red."""
     resources: int
-    """So many run there."""
+    """The number of resources running on the node."""
     failed: tuple[str, ...]
-    """What has failed there, and counts."""
+    """The resources that have a fail count on the node."""
     host: str = ""
-    """Where a guest or container runs."""
+    """The node that hosts this guest node or container."""
     absent: str = ""
     """Why the cluster neither connects to this remote node nor fences it."""
 
 
 class Attribute(Struct, frozen=True):
-    """A node attribute; `expected`: what a ping resource should have found (null: nothing is expected)."""
+    """A node attribute. `expected` is the value that a ping resource sets with full connectivity, or null."""
 
     name: str
     value: str
@@ -50,39 +50,37 @@ class Attribute(Struct, frozen=True):
 
 
 class Capacity(Struct, frozen=True):
-    """One kind of utilization. `has`: null where none is configured for the node."""
+    """One utilization attribute of a node. `has` is the configured capacity, or null."""
 
     name: str
     has: int | None
     used: int
-    """By what runs there."""
+    """The amount used by the resources running on the node."""
 
 
 class NodeDetails(Struct, frozen=True):
-    """All about a node."""
+    """A node with its findings, resources, attributes and available actions."""
 
     node: Node
     findings: list[Trouble]
-    """What is wrong with it, or at risk."""
     resources: list[Row]
     attributes: list[Attribute]
     fenced_by: list[str]
-    """The devices that may switch it off, as far as the configuration says."""
+    """The devices that are configured to fence the node."""
     fencing_enabled: bool
     choices: list[Choice]
-    """What can be done with it."""
     daemons: list[tuple[str, str]] = []
-    """Each with its state: all of the node that answers, of another one what the cluster knows."""
+    """The name and state of each daemon. For other nodes, only the states recorded in the CIB are known."""
     utilization: list[Capacity] = []
 
 
 def nodes(picture: Picture) -> list[Node]:
-    """All nodes, in the order of the configuration. Raises Failure."""
+    """Return all nodes in configuration order. Raises Failure."""
     return [_node(picture.glance, view) for view in picture.glance.nodes]
 
 
 def node_details(picture: Picture, name: str) -> NodeDetails:
-    """One node. Raises Failure where there is none of that name."""
+    """Return the details of a node. Raise Failure if it does not exist."""
     status = picture.listing
     view = next((each for each in status.nodes if each.name == name), None)
     if view is None:
@@ -133,7 +131,7 @@ def _level(view: NodeView) -> str:
     if view.is_unwanted and not (view.online or view.unclean):
         return OFF
     if view.standby and not (view.online or view.missing or view.standby_on_fail):
-        return RISK  # it is being worked on
+        return RISK  # An offline node in standby indicates planned maintenance.
     if view.unclean or not view.online or view.standby_on_fail:
         return BUSY if view.pending and not view.unclean else WRONG
     if view.pending or view.shutdown:

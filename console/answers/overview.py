@@ -1,4 +1,4 @@
-"""The head of every page: which cluster, how it is, who says so, and of when that is."""
+"""The cluster summary that appears in the header of every page."""
 
 from __future__ import annotations
 
@@ -15,46 +15,46 @@ from manage.status.model import UNKNOWN
 
 
 class Overview(Struct, frozen=True):
-    """The cluster at a glance."""
+    """A summary of the cluster's health, membership and quorum."""
 
     name: str
-    """As cluster-name says it; empty: it has none."""
+    """The `cluster-name` property. Empty if it is not set."""
     sentence: str
     level: str
     """wrong, risk or well."""
     answering: str
-    """What this was read from."""
+    """The node, file or report that supplied the data."""
     at: int
-    """Of which time it is, in seconds since the epoch."""
+    """The time of the data in seconds since the epoch."""
     members: list[str]
-    """The nodes that are there. Here and in the next two, remote and guest nodes do not count."""
+    """The online nodes. This field, `missing` and `nodes` exclude remote and guest nodes."""
     missing: list[str]
-    """The nodes that are not."""
+    """The offline nodes."""
     nodes: int
     quorate: bool
     coordinator: str
-    """Empty: none."""
+    """The name of the DC. Empty if there is none."""
     version: str
     working: list[str]
-    """What the cluster is at, in sentences."""
+    """Descriptions of the operations in progress."""
     writable: bool
-    """Whether anything can be changed from here."""
+    """Whether the viewer can make changes."""
     read_only: str
-    """Why not, as a clause."""
+    """The reason why changes are not possible, if any."""
     choices: list[Choice]
-    """What can be done with the whole cluster."""
+    """The available cluster-wide actions."""
     urgent: list[str] = []
-    """What needs somebody now, a sentence for each."""
+    """The problems that need an administrator's attention."""
     tone: str = ""
-    """See `Health`."""
+    """The display level, as in `Health.tone`."""
     is_part: bool = False
-    """An access list may hide something from whoever looks."""
+    """Whether an ACL may hide part of the cluster from the viewer."""
     not_configured: str = ""
-    """Why he could apply no draft, as a clause; empty: he may try."""
+    """The reason why the viewer cannot apply drafts, if any."""
 
 
 def overview(picture: Picture) -> Overview:
-    """The cluster at a glance. Raises Failure."""
+    """Return the cluster summary. Raises Failure."""
     status = picture.glance
     found = health(picture)
     name = cluster_options(picture.reading.document).values.get("cluster-name", "")
@@ -62,7 +62,7 @@ def overview(picture: Picture) -> Overview:
     voters = [node for node in status.nodes if node.kind == "cluster"]
     members = [node.name for node in voters if node.online]
     if not status.nodes and picture.reading.cluster is not None:
-        members = list(picture.reading.cluster.members)  # an access list hides the nodes
+        members = list(picture.reading.cluster.members)  # An ACL hides the nodes section.
     return Overview(
         name=name,
         sentence=found.sentence,

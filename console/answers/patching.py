@@ -1,6 +1,6 @@
-"""Taking a node out for work on it, and back: how far that is, as the cluster itself tells it.
+"""The progress of guided node patching, from standby to the return to service.
 
-Nothing is kept of it. So the page can be left, and whoever opens it later sees the same.
+Progress is derived from the cluster state and is not stored, so users can leave the page and return later.
 """
 
 from __future__ import annotations
@@ -16,19 +16,20 @@ BEGIN, MOVING, EMPTY, AWAY, LOST = "begin", "moving", "empty", "away", "lost"
 
 
 class Patching(Struct, frozen=True):
-    """A node that is to be patched."""
+    """The patching progress of one node."""
 
     node: str
     state: str
     step: str
-    """begin: it takes part. moving: in standby, and something runs there. empty: it may be patched. away: it is in
-    standby, and off or starting. lost: nobody knows whether it is off."""
+    """One of begin (in service), moving (in standby with resources still running), empty (safe to patch), away (offline
+    or starting) and lost (unclean).
+    """
     resources: tuple[str, ...]
-    """What runs there."""
+    """The resources running on the node."""
 
 
 def patching(picture: Picture, name: str) -> Patching:
-    """How far it is. Raises Failure where there is no such node."""
+    """Return the patching progress of a node. Raise Failure if it does not exist."""
     nodes = [node for node in picture.glance.nodes if node.kind == "cluster"]
     view = next((each for each in nodes if each.name == name), None)
     if view is None:

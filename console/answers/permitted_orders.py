@@ -1,4 +1,4 @@
-"""Which orders are offered to somebody whose access list does not allow them all."""
+"""Decides which actions to offer to a user whose ACL restricts writes."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ OPERATING = frozenset(
         "resource.promote", "resource.demote", "resource.cleanup", "resource.refresh", "node.standby", "node.online",
     }
 )  # fmt: skip
-"""What the role `operate` of `manage.actions.access_roles` allows."""
+"""The actions that the predefined `operate` role allows."""
 _WRITTEN = {
     "resource.move": CONSTRAINTS, "resource.ban": CONSTRAINTS, "resource.clear": CONSTRAINTS,
     "resource.cleanup": STATUS, "resource.refresh": STATUS,
     "node.forget-fencing": STATUS, "ticket": STATUS, "cluster.fence-test": STATUS,
     "cluster": OPTIONS,
 }  # fmt: skip
-"""The sections that orders write to; the others write to what they name."""
+"""The CIB section that each action writes. Other actions write to their target object."""
 
 
 class Operated(Picture):
-    """A picture as it is shown to whoever has that role."""
+    """A snapshot as presented to a user with the `operate` role."""
 
 
 def offers(picture: Picture, order: Order) -> bool:
-    """Whether whoever looks can give an order, as far as that is known without trying it."""
+    """Return whether the viewer's ACL allows an action, as far as is known without attempting it."""
     if isinstance(picture, Operated):
         return order.action in OPERATING
     part = picture.reading.part
@@ -41,6 +41,6 @@ def offers(picture: Picture, order: Order) -> bool:
 
 
 def why_not_configured(picture: Picture) -> str:
-    """Why whoever looks could apply no draft, as a clause; empty: he may try."""
+    """Return the reason why the viewer cannot apply drafts, or "" if none is known."""
     is_operated = isinstance(picture, Operated)
     return picture.read_only or ("your role lets you operate the cluster, and not configure it" * is_operated)

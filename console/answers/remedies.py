@@ -1,4 +1,4 @@
-"""What to do about something: the line to type, or the page that says more."""
+"""View models for remedies: a command, an action button or a link to more detail."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from console.picture import Picture
 from manage.ground.remedy import Remedy
 
 _EXPLAINING = ("crm explain", "crm_simulate --explain", "crm resource failures")
-"""Commands that tell what the page of a resource has."""
+"""Commands that the console replaces with a link to the resource's page."""
 
 
 class Way(Struct, frozen=True):
@@ -19,14 +19,14 @@ class Way(Struct, frozen=True):
 
     before: str = ""
     command: str = ""
-    """As it can be typed into a shell."""
+    """The complete shell command."""
     after: str = ""
     resource: str = ""
-    """Instead of a command: whose page says more."""
+    """The resource whose page is linked in place of a command."""
     order: Order | None = None
-    """What does the same from here; null: only a person can do it."""
+    """The equivalent console action, or null if there is none."""
     title: str = ""
-    """What the order is about, in words."""
+    """The label of the action's button."""
     sentence: str = ""
     """The instruction as a page shows it."""
     risk: str = ""
@@ -34,7 +34,7 @@ class Way(Struct, frozen=True):
 
 
 def way(picture: Picture, remedy: Remedy) -> Way:
-    """Return the advice for a page, with an order if the console can carry it out."""
+    """Convert a remedy for display, with an action if the viewer can run it from the console."""
     if remedy.action in _EXPLAINING and remedy.arguments:
         return Way(resource=remedy.arguments[0])
     order = None if remedy.on else order_of(remedy)

@@ -1,4 +1,4 @@
-"""All about one resource: why it is where it is, what failed, and how it is configured."""
+"""View models for a resource's page: placement, failures and configuration."""
 
 from __future__ import annotations
 
@@ -29,21 +29,21 @@ _NOT_KNOWN = "Why it is so can't be told from the part of the cluster that you m
 
 
 class OnNode(Struct, frozen=True):
-    """A resource seen from one node."""
+    """The placement score of a resource on one node, with the reasons for it."""
 
     node: str
     score: str
-    """In points; INFINITY and -INFINITY for always and never; empty: it has none there."""
+    """The score, which can be INFINITY or -INFINITY. Empty if the resource has none on this node."""
     is_there: bool
     chosen: bool
     against: tuple[str, ...]
-    """What keeps it from there."""
+    """The reasons why the resource is not placed on this node."""
     made_of: tuple[str, ...]
-    """What the score is made of, in the order in which it was added."""
+    """The contributions to the score, in the order in which they were added."""
 
 
 class PrimitiveDetails(Struct, frozen=True):
-    """A primitive or an instance, with what each node is for it."""
+    """The placement scores of a primitive or clone instance on all nodes."""
 
     id: str
     places: list[OnNode]
@@ -59,28 +59,27 @@ class ErrorOutput(Struct, frozen=True):
 
 
 class ResourceDetails(Struct, frozen=True):
-    """One resource."""
+    """A resource with its placement explanation, operations, configuration and available actions."""
 
     resource: Row
     why: str
-    """In one sentence."""
+    """A one-sentence explanation of the resource's placement."""
     ways: tuple[Way, ...]
-    """What would change it."""
+    """The suggested remedies."""
     members: list[Row]
-    """Of a group, clone or bundle."""
+    """The members of a group, or the instances of a clone or bundle."""
     parts: list[PrimitiveDetails]
     events: list[Event]
     constraints: str
-    """What names it, in the language of crm."""
+    """The constraints that refer to the resource, in crm syntax."""
     text: str
-    """Its own configuration, in the language of crm."""
+    """The resource's definition in crm syntax."""
     choices: list[Choice]
-    """What can be done with it."""
     error_output: list[ErrorOutput] = []
 
 
 def resource_details(picture: Picture, name: str) -> ResourceDetails:
-    """All about a resource or an instance. Raises Failure where there is none of that name."""
+    """Return the details of a resource or instance. Raise Failure if it does not exist."""
     status = picture.listing
     found = find_views(status.resources, name)
     if not found:
@@ -121,7 +120,7 @@ def _names(view: ResourceView) -> list[str]:
 
 
 def _configured(picture: Picture, name: str) -> list[Element]:
-    """What is configured under this name, and the group or clone around it."""
+    """Return the XML element of a resource, followed by its enclosing group and clone."""
     element = picture.copy.find(name)
     found = []
     while element is not None and element.tag in RESOURCES:

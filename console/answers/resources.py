@@ -1,4 +1,4 @@
-"""What resources do, a row for each that a person knows by name, and which of them are looked for."""
+"""View models for the resource list, with filtering, sorting and pagination."""
 
 from __future__ import annotations
 
@@ -22,53 +22,53 @@ from manage.status.not_running import listed
 _LEVELS = (WRONG, BUSY, RISK, OFF, WELL)
 ROWS_MAX = 500
 _NODES_MAX = 3
-"""More are counted, not named."""
+"""The maximum number of node names in a row. Longer lists are shown as a count."""
 
 
 class Failures(Struct, frozen=True):
-    """How often a resource failed on some nodes."""
+    """A resource's fail count and the nodes that have that count."""
 
     nodes: tuple[str, ...]
     count: str
-    """INFINITY: so badly that it may not run there."""
+    """The fail count. INFINITY prevents the resource from running on those nodes."""
     forgotten: int | None
-    """When they count no more, in seconds since the epoch; null: not by themselves."""
+    """When the failures expire in seconds since the epoch, or null if they do not."""
 
 
 class Row(Struct, frozen=True):
-    """A resource at a glance."""
+    """The summary of a resource's state."""
 
     id: str
     full_id: str
-    """With the number of an instance."""
+    """The ID including the instance number."""
     kind: str
     """primitive, group, clone, bundle or replica."""
     agent: str
     state: str
-    """In Pacemaker's words."""
+    """The state for display, such as Started or Stopped."""
     level: str
-    """wrong, risk, well, off (stopped on request) or busy (something is done with it)."""
+    """The display level: wrong, risk, well, off (stopped on request) or busy (an operation is pending)."""
     where: str
     nodes: tuple[str, ...]
     notes: tuple[str, ...]
-    """What else is unusual: unmanaged, no longer configured, …"""
+    """Additional flags, such as unmanaged or no longer configured."""
     failures: tuple[Failures, ...]
     depth: int
-    """0: not in a group or clone."""
+    """The nesting depth, which is 0 for a top-level resource."""
 
 
 class Chosen(Struct, frozen=True):
-    """Some of the rows. `more`: behind which id the next ones are; empty where these are the last."""
+    """One page of matching resources. `more` is the `after` value for the next page, or empty on the last page."""
 
     resources: list[Row]
     total: int
     more: str = ""
     levels: dict[str, int] = {}
-    """How many would fit of each level, whichever is chosen."""
+    """The number of matches at each level, ignoring the state filter."""
 
 
 class ResourceFilter(Struct, frozen=True):
-    """Which resources are looked for; empty: any. `after`: those behind that id."""
+    """The query for the resource list. Empty fields match everything. `after` is the last ID of the previous page."""
 
     text: str = ""
     state: str = ""
@@ -77,11 +77,11 @@ class ResourceFilter(Struct, frozen=True):
     tag: str = ""
     after: str = ""
     sort: str = ""
-    """name, state or node; else as they are configured."""
+    """The sort key: name, state or node. Empty selects configuration order."""
 
 
 def chosen(picture: Picture, choice: ResourceFilter) -> Chosen:
-    """The rows that fit, at most ROWS_MAX. Raises Failure."""
+    """Return one page of the resources that match a filter. Raises Failure."""
     members = picture.listing.tags.get(choice.tag, ())
     alike = [
         row
@@ -97,7 +97,7 @@ def chosen(picture: Picture, choice: ResourceFilter) -> Chosen:
 
 
 def _sorted(found: list[Row], by: str) -> list[Row]:
-    """Members stay below their groups. Raises Failure."""
+    """Sort rows, keeping members below their group. Raise Failure for an unknown sort key."""
     keys: dict[str, Callable[[Row], tuple[int, str]]] = {
         "": lambda row: (0, ""),
         "name": lambda row: (0, row.id.lower()),
@@ -115,16 +115,16 @@ def _sorted(found: list[Row], by: str) -> list[Row]:
 
 
 class Listed(Struct, frozen=True):
-    """A row of the list, with what can be done there."""
+    """A row of the resource list with its action buttons."""
 
     row: Row
     choices: list[Button]
     members: list[Row]
-    """Those of a group that is well: they have no rows."""
+    """The members of a collapsed group, which have no rows of their own."""
 
 
 def listed_rows(picture: Picture, shown: list[Row], *, folds: bool) -> list[Listed]:
-    """`folds`: a group is one line where nothing is to be said of its members."""
+    """Add buttons to rows. With `folds`, collapse each healthy or disabled group into one row."""
     views = {view.full_id: view for view in picture.listing.resources}
     found: list[Listed] = []
     for place, row in enumerate(shown):
@@ -147,13 +147,13 @@ def _fits(row: Row, choice: ResourceFilter) -> bool:
 
 
 def rows(status: ClusterStatus) -> list[Row]:
-    """All resources; of a clone the whole, with what is unusual about its instances."""
+    """Return a row for each resource. A clone has one row that summarises its instances."""
     counts = failures_by_resource(status)
     return [row for view in status.resources for row in _with_members(view, counts, 0)]
 
 
 def failures_by_resource(status: ClusterStatus) -> dict[str, list[FailureCount]]:
-    """What has failed, by the resource's id."""
+    """Return the fail counts by resource ID."""
     counts: dict[str, list[FailureCount]] = {}
     for count in failure_counts(status):
         counts.setdefault(count.resource.partition(":")[0], []).append(count)
@@ -168,10 +168,10 @@ def _with_members(view: ResourceView, counts: dict[str, list[FailureCount]], dep
 
 
 def row_of(view: ResourceView, counts: dict[str, list[FailureCount]], depth: int = 0) -> Row:
-    """One resource."""
+    """Return the summary row of a resource."""
     nodes = tuple(node.name for node in view.running_on())
     state, level = _state(view)
-    # Those of a group are told of its members.
+    # A group's failures appear in the rows of its members.
     names = dict.fromkeys(each.id for each in view.primitives()) if view.kind != "group" else ()
     failures = tuple(_failures(count for name in names for count in counts.get(name, ())))
     if failures and level == WELL:
@@ -191,7 +191,7 @@ def _failures(counts: Iterable[FailureCount]) -> Iterator[Failures]:
 
 
 def _state(view: ResourceView) -> tuple[str, str]:
-    """Its state in a word, and how bad that is."""
+    """Return a resource's state label and display level."""
     if view.not_run:
         return "Not run", RISK
     if view.kind != "group" and all(each.is_hidden for each in view.primitives()) and any(view.primitives()):
@@ -216,7 +216,7 @@ def _state(view: ResourceView) -> tuple[str, str]:
 
 
 def _state_of_members(view: ResourceView) -> tuple[str, str]:
-    """Of a group: all have to run."""
+    """Return the state and level of a group, which is started only if all members are."""
     active = [child for child in view.children if child.is_active(everything=True)]
     if len(active) == len(view.children):
         return _first_of_the_worst(view.children)
@@ -224,7 +224,10 @@ def _state_of_members(view: ResourceView) -> tuple[str, str]:
 
 
 def _state_of_instances(view: ResourceView) -> tuple[str, str]:
-    """Of a clone or bundle: as many as there are nodes for have to run."""
+    """Return the state and level of a clone or bundle.
+
+    It is started if as many instances run as the eligible nodes allow.
+    """
     instances = _instances(view)
     active = [child for child in instances if any(node.online for node in child.running_on())]
     allowed = [node for node in view.possible_nodes if node.name not in view.banned_nodes]
@@ -237,13 +240,13 @@ def _state_of_instances(view: ResourceView) -> tuple[str, str]:
 
 
 def _first_of_the_worst(views: list[ResourceView]) -> tuple[str, str]:
-    """What is told of the whole where all of it runs: whatever is wrong with a part."""
+    """Return the state and level of the child in the worst condition."""
     level = _worst(views)
     return ("Started" if level == WELL else next(state for state in map(_state, views) if state[1] == level)[0]), level
 
 
 def _instances(view: ResourceView) -> list[ResourceView]:
-    """Those that are meant to be: not what is left of a larger number."""
+    """Return a clone's instances, excluding stopped orphans."""
     return [child for child in view.children if child.running_on() or not child.orphaned]
 
 

@@ -1,4 +1,4 @@
-"""The services as the first page has them: a chip for each, and a count where there are too many."""
+"""View models for the service badges (chips) on the Status page."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pengine.explain.service_values import Service, State
 
 CHIPS_MAX = 30
 WITH_ALL_DEEDS_MAX = 8
-"""Where there are more chips, each has room for a move alone."""
+"""The number of badges up to which all actions are shown. Beyond it, each badge offers only Move."""
 _LOOKS: dict[State, tuple[str, str]] = {
     "down": (WRONG, "down"),
     "waits": (WRONG, "waits"),
@@ -24,33 +24,36 @@ _LOOKS: dict[State, tuple[str, str]] = {
     "runs": (WELL, "runs"),
     "off": (OFF, "stopped"),
 }
-"""By state its level and its word, the worst first."""
+"""The display level and label of each service state, most severe first."""
 _NODES_MAX = 2
 
 
 class Chip(Struct, frozen=True):
-    """One service."""
+    """The badge of one service."""
 
     name: str
     level: str
     word: str
     nodes: tuple[str, ...]
-    """Where it is served, or is being brought up; empty too where that are many."""
+    """The nodes where the service is running or starting. Empty if there are too many to list."""
     count: int
-    """Of these nodes."""
+    """The number of nodes where the service is running or starting."""
     choices: list[Choice]
 
 
 class Chips(Struct, frozen=True):
-    """Those that are shown, and of the others how many have each word."""
+    """The service badges to display, and counts for the remaining services."""
 
     shown: list[Chip]
     others: list[tuple[str, str, int]]
-    """Level, word, count."""
+    """The level, label and count for each state of the remaining services."""
 
 
 def chips(picture: Picture) -> Chips:
-    """All, as they are configured; of more than CHIPS_MAX those that are not well, the worst first. Raises Failure."""
+    """Return a badge for each service.
+
+    Above CHIPS_MAX services, only unhealthy ones get a badge, most severe first. Raises Failure.
+    """
     every = shown = picture.glance.services
     if len(every) > CHIPS_MAX:
         notable = (each for each in every if each.state not in ("runs", "off"))

@@ -1,4 +1,4 @@
-"""The cluster's words as a page has them: tools keep Pacemaker's, by which scripts know them."""
+"""Capitalises messages for display without altering resource or node names."""
 
 from __future__ import annotations
 
@@ -23,6 +23,6 @@ def plainly(text: str) -> str:
 
 
 def begun(clause: str, names: Container[str] = ()) -> str:
-    """A clause as a sentence begins. An id keeps its letters: one of `names`, or a word that no language has."""
+    """Capitalise a clause, unless its first word is in `names` or looks like an identifier."""
     first = re.split(r"[ ,:]", clause, maxsplit=1)[0]
     return clause if first in names or re.search(r"[-_./\d]", first) else clause[:1].upper() + clause[1:]

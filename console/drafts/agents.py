@@ -1,4 +1,4 @@
-"""What agents say about themselves. They are programs: the thread that makes pages does not wait for them."""
+"""Loads and caches agent metadata. Agents run outside the page thread, so that they cannot block it."""
 
 from __future__ import annotations
 
@@ -26,24 +26,30 @@ from manage.language.agents import agent_text, find_agent
 from manage.language.objects import AgentSpec
 
 FRESH_S = 600.0
-"""Agents are installed and replaced while this process runs: they are asked again after so long."""
+"""The lifetime of cached metadata. Agents can be installed or replaced while the console runs."""
 ASKED_MAX = 1000
-"""So many agents are remembered that this process can't ask by itself."""
+"""The maximum number of cached metadata responses from the cluster."""
 _KINDS = {"integer": "integer", "boolean": "boolean", "select": "select"}
-"""Types of parameters that say what is right. What agents call a time is sometimes with a unit, and sometimes never."""
+"""The parameter types that can be validated.
+
+Time types are excluded, because agents differ on whether units are allowed.
+"""
 Connect = Callable[[], Awaitable[Backend]]
 
 
 class KnownAgents:
-    """Those of this machine, and what the cluster knows of others."""
+    """A cache of agent metadata, read locally or fetched from the cluster."""
 
     def __init__(self) -> None:
         self._told: dict[str, bytes] = {}
-        """What the cluster has answered, by name; empty where it knows nothing either."""
+        """Metadata from the cluster by agent name. An empty value means that the lookup failed."""
         self.since = time.monotonic()
 
     async def know(self, agents: Iterable[AgentSpec], connect: Connect | None) -> None:
-        """Ask them, so that `of` has an answer at once. `connect`: to a cluster whose executor may know more."""
+        """Load the metadata of these agents into the cache.
+
+        If local loading fails, query the cluster through `connect`.
+        """
         if time.monotonic() - self.since > FRESH_S:
             self.since = time.monotonic()
             self._told.clear()
@@ -58,7 +64,7 @@ class KnownAgents:
                     self._told[name] = b""
 
     def of(self, agent: AgentSpec) -> AgentMetadata | None:
-        """What an agent says that was asked; None where nobody knows it."""
+        """Return the metadata of a previously loaded agent, or None if it is unavailable."""
         found = read_metadata(agent.standard, agent.provider, agent.type)
         if found is not None:
             return found
@@ -68,14 +74,14 @@ class KnownAgents:
             return None
 
     def metadata(self, agent: str) -> bytes:
-        """See `manage.configuration.agents_check.AgentSource`."""
+        """Return the metadata XML that was fetched from the cluster. Raise ClientError if there is none."""
         if not self._told.get(agent):
             raise ClientError(exit_codes.NO_SUCH, f"nothing is known of {agent}")
         return self._told[agent]
 
 
 def _ask(backend: Backend, name: str) -> bytes:
-    """Raises Failure."""
+    """Fetch an agent's metadata from the cluster. Raises Failure."""
     if not backend.live:
         raise Failure(exit_codes.NO_SUCH, f"there is no agent '{name}' on this machine")
     try:
@@ -86,7 +92,7 @@ def _ask(backend: Backend, name: str) -> bytes:
 
 
 def all_agents() -> list[str]:
-    """All that this machine has, as a line names them."""
+    """Return the names of all locally installed agents in crm syntax."""
     found = []
     for standard in standards():
         for provider in providers_of(standard) or [""]:
@@ -95,7 +101,7 @@ def all_agents() -> list[str]:
 
 
 def agent_named(text: str) -> AgentSpec:
-    """The agent that a line would mean by a text. Raises Failure."""
+    """Resolve an agent name as the shell does. Raises Failure."""
     try:
         return find_agent(text)
     except ValueError as error:
@@ -103,7 +109,7 @@ def agent_named(text: str) -> AgentSpec:
 
 
 def settings_of(agent: AgentSpec, metadata: AgentMetadata | None) -> list[Setting]:
-    """The parameters that a resource of this agent can have; none where nothing is known."""
+    """Return the parameters that an agent accepts, or an empty list without metadata."""
     if metadata is None:
         return []
     found = [_setting(parameter) for parameter in metadata.parameters if parameter.name not in ("action",)]

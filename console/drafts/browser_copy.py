@@ -1,4 +1,4 @@
-"""What a browser keeps of a draft, so that it outlives this process and the loss of its node. Secrets are masked."""
+"""The backup of a draft in the browser, which survives a console restart or node failure. Secrets are masked."""
 
 from __future__ import annotations
 
@@ -19,17 +19,17 @@ from manage.language.secret_values import MASK, is_masked
 
 
 class BrowserCopy(Struct, frozen=True):
-    """The changed objects of a draft, as they were in force and as they are to be."""
+    """The objects that a draft changes, in crm syntax before and after the change."""
 
     names: tuple[str, ...]
     was: str
     lines: str
     secrets: tuple[tuple[str, str], ...] = ()
-    """Those that it changes, by object and name: nobody has them after that, so that they have to be typed again."""
+    """The object and name of each changed secret. The values are not saved and must be entered again."""
 
 
 def kept_of(draft: Draft) -> BrowserCopy:
-    """What is to be kept of a draft."""
+    """Return the backup of a draft for the browser to store."""
     copy = copy_of(draft.stage)
     names = draft.stage.names
     before, after = (
@@ -49,16 +49,16 @@ def _changed_secrets(copy: WorkingCopy, names: tuple[str, ...]) -> Iterator[tupl
 
 
 def _own_pairs(element: Element) -> Iterator[Element]:
-    """All values of an object, without those of its members."""
+    """Yield an object's nvpair elements, excluding those of its members."""
     for part in children(element):
         if part.tag not in RESOURCES:
             yield from (pair for pair in descendants(part) if pair.tag == "nvpair")
 
 
 def bring_back(drafts: Drafts, kept: BrowserCopy, user: str, now: Element) -> Draft:
-    """A new draft with the same changes. What others have changed since is theirs, as in any draft.
+    """Create a draft from a browser's backup. Changes that others made in the meantime are preserved.
 
-    Raises Failure, LanguageError where its lines can't be understood.
+    Raise Failure or LanguageError if the backup cannot be loaded.
     """
     wanted = WorkingCopy(_with(now, kept.names, kept.lines))
     for name, secret in kept.secrets:
@@ -68,7 +68,7 @@ def bring_back(drafts: Drafts, kept: BrowserCopy, user: str, now: Element) -> Dr
     try:
         before = _with(now, kept.names, kept.was)
     except (Failure, LanguageError):
-        before = now  # what it was built upon is gone
+        before = now  # The original objects depend on something that was deleted.
     draft = Draft(user, now)
     draft.become(before, wanted.cib, "brought back")
     drafts.keep(draft)
@@ -76,7 +76,7 @@ def bring_back(drafts: Drafts, kept: BrowserCopy, user: str, now: Element) -> Dr
 
 
 def _with(now: Element, names: tuple[str, ...], lines: str) -> Element:
-    """A document in which these objects are as the lines say, and those that they lack are not there."""
+    """Return a copy of the CIB in which `lines` replaces the named objects."""
     copy = WorkingCopy(now)
     with only_text():
         take_lines(copy, lines, [element for name in names for element in copy.find_all(name)])

@@ -1,4 +1,4 @@
-"""The forms of constraints. Their resources are written as in a line, which is how sets of them can be told at all."""
+"""Forms for constraints. The resources field uses crm syntax, so that it can express resource sets."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ _ABOUT_COLOCATION = "The first runs where the second does. Of more than two, eac
 
 
 def is_simple(thing: ConfigurationObject) -> bool:
-    """Whether there is a form for a constraint: a rule, a pattern or several resources at a node have none."""
+    """Return whether a constraint has a form. Locations with a rule, pattern or resource set do not."""
     if isinstance(thing, Location):
         return bool(thing.resource and thing.node)
     return isinstance(thing, (Colocation, Order))
 
 
 def constraint_parts(thing: Constraint) -> list[FieldGroup]:
-    """The form of a constraint."""
+    """Return the form for a constraint."""
     if isinstance(thing, Location):
         fields = [
             Field("resource", "resource", thing.resource, "resource", required=True),
@@ -40,13 +40,13 @@ def constraint_parts(thing: Constraint) -> list[FieldGroup]:
     about = _ABOUT_ORDER if isinstance(thing, Order) else _ABOUT_COLOCATION
     members = Field("resources", "resources", _resources(thing), "resources", about=about, required=True)
     if isinstance(thing, Order):
-        kind = field_of(_KIND, "order-", thing.kind)  # another field says of which kind a new object is
+        kind = field_of(_KIND, "order-", thing.kind)  # The field name "kind" is already taken by the object type.
         return [FieldGroup("", [members, kind, field_of(_SYMMETRICAL, "", thing.symmetrical)])]
     return [FieldGroup("", [members, field_of(_SCORE, "", thing.score)])]
 
 
 def _resources(thing: Colocation | Order) -> str:
-    """The resources as a line has them."""
+    """Return a constraint's resources in crm syntax."""
     if not (thing.members or thing.sets):
         return ""
     if isinstance(thing, Order):
@@ -57,7 +57,7 @@ def _resources(thing: Colocation | Order) -> str:
 
 
 def filled_constraint(thing: Constraint, given: Mapping[str, str]) -> ConfigurationObject:
-    """A constraint as a form describes it. Raises LanguageError."""
+    """Return the constraint described by a submitted form. Raises LanguageError."""
     name = quote(thing.id)
     if isinstance(thing, Location):
         resource, node = given.get("resource", thing.resource).strip(), given.get("node", thing.node).strip()

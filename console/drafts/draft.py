@@ -1,7 +1,7 @@
-"""One draft: its steps, and what they make of the configuration that is in force now.
+"""A draft with its undo history, merged on demand into the current configuration.
 
-Each step keeps the configuration as it was in force and as it was to be. So a step can be taken back although others
-have changed something since: theirs stays.
+Each step stores both its base and its result. Undoing a step therefore preserves changes that other users made in the
+meantime.
 """
 
 from __future__ import annotations
@@ -29,89 +29,90 @@ from manage.ground.failure import NO_TEXT, is_about_characters
 STEPS_MAX = 100
 SAID_MAX = 100
 BYTES_MAX = 4 << 20
-"""So much is kept of all steps of a draft; the oldest go first."""
+"""The size limit of a draft's undo history. The oldest steps are dropped first."""
 _numbers = count(1)
 
 
 class DraftStage(Struct, frozen=True):
-    """A draft after a step. Both documents are packed."""
+    """The state of a draft after one edit. `base` and `text` are compressed CIBs."""
 
     number: int
-    """No other stage of any draft has it."""
+    """An ID that is unique across all drafts."""
     said: str
-    """What was done."""
+    """A description of the edit."""
     names: tuple[str, ...]
-    """The objects that it makes different from what was in force."""
+    """The objects that differ from the base."""
     base: bytes
     text: bytes
 
 
 class DraftedConfiguration(Struct, frozen=True):
-    """What a draft makes of a configuration. Nobody changes it."""
+    """The read-only result of merging a draft into the current configuration."""
 
     stage: int
     copy: WorkingCopy
-    """Its base is what is in force. Where two have changed the same it has what the draft says."""
+    """The merged configuration. Conflicting values are taken from the draft."""
     clashes: tuple[Clash, ...]
-    """They have to be decided before the draft can be applied."""
+    """The conflicts that must be resolved before the draft can be applied."""
     names: tuple[str, ...]
-    """The objects that are new, changed or gone."""
+    """The objects that were added, changed or removed."""
 
 
 class Draft:
-    """Belongs to the thread that makes pictures; others may ask for its stage.
+    """A user's pending configuration changes, with undo and redo.
 
-    `now` is the document in force without its status, which nobody changes.
+    Only the page thread may edit a draft. Other threads may read `stage`. The `now` argument of each method is the
+    current CIB without status, which must not be modified.
     """
 
     def __init__(self, user: str, now: Element) -> None:
         self.name, self.user = secrets.token_hex(4), user
         self.began = self.used = int(time.time())
-        """In seconds since the epoch."""
+        """The times of creation and last use, in seconds since the epoch."""
         self.applied = 0
-        """The number of the stage that was."""
+        """The number of the stage that was last applied."""
         packed = _packed(now)
         self._at: tuple[tuple[DraftStage, ...], int] = (DraftStage(next(_numbers), "", (), packed, packed),), 0
-        """All stages, and which one of them it is now."""
+        """All stages and the index of the current one."""
         self._seen: tuple[Element, bool, DraftedConfiguration] | None = None
         self.sent: deque[str] = deque(maxlen=STEPS_MAX)
-        """What the forms were called whose changes it has: one that is sent twice counts once."""
+        """The IDs of submitted forms, used to ignore duplicate submissions."""
 
     @property
     def stage(self) -> DraftStage:
-        """What it is now."""
+        """Return the current stage."""
         stages, place = self._at
         return stages[place]
 
     @property
     def is_applied(self) -> bool:
-        """Whether it was applied as it is."""
+        """Return whether the current stage has been applied."""
         return self.applied == self.stage.number
 
     @property
     def to_undo(self) -> str:
-        """What the last step did; empty where there is none. What was applied is taken back in the cluster."""
+        """Describe the step that `undo` would revert. Return "" if there is none or the draft has been applied."""
         return "" if self.is_applied else self.stage.said
 
     @property
     def to_redo(self) -> str:
-        """What was taken back last."""
+        """Describe the step that `redo` would restore, or return "" if there is none."""
         stages, place = self._at
         return stages[place + 1].said if place + 1 < len(stages) else ""
 
     def view(self, now: Element) -> DraftedConfiguration:
-        """What it makes of the configuration in force."""
+        """Return the draft merged into the current configuration."""
         stage, applied = self.stage, self.is_applied
         seen = self._seen
         if seen is None or (seen[1], seen[2].stage) != (applied, stage.number) or not _is_same(seen[0], now):
-            # Of what was applied nothing is left to be done, whatever has become of it since.
+            # An applied draft has no pending changes, even if its objects have changed again.
             seen = self._seen = now, applied, seen_from(replace(stage, base=stage.text) if applied else stage, now)
         return seen[2]
 
     def change(self, now: Element, said: str, work: Callable[[WorkingCopy], object]) -> list[str]:
-        """Take a step; returns what is to be known of it. Raises what `work` raises; then nothing was done.
+        """Apply the edit `work` as a new step and return its notices. If `work` raises, the draft is unchanged.
 
-        Where it changes an object that others have changed too, this decides what becomes of it.
+        Editing an object that has a conflict resolves that conflict.
         """
         view = self.view(now)
         copy = WorkingCopy.between(now, view.copy.cib)
@@ -123,7 +124,7 @@ class Draft:
         return copy.notices
 
     def decide(self, now: Element, name: str, whose: str) -> None:
-        """Let an object be as it is in force (`theirs`) or as the draft has it (`yours`). Raises LanguageError."""
+        """Resolve a conflict in favour of the cluster (`theirs`) or the draft (`yours`). Raises LanguageError."""
         view = self.view(now)
         clash = next((each for each in view.clashes if each.name == name), None)
         if clash is None:
@@ -136,21 +137,21 @@ class Draft:
         self._step(now, f"{whose} of {name}", document, [each for each in view.clashes if each is not clash])
 
     def undo(self) -> str:
-        """Take the last step back; returns what it was, empty where there is none."""
+        """Undo the last step and return its description, or "" if there is none."""
         said, (stages, place) = self.to_undo, self._at
         if said:
             self._at = stages, place - 1
         return said
 
     def redo(self) -> str:
-        """Take a step again that was taken back."""
+        """Redo the last undone step and return its description."""
         said, (stages, place) = self.to_redo, self._at
         if said:
             self._at = stages, place + 1
         return said
 
     def _step(self, now: Element, said: str, document: Element, clashes: list[Clash]) -> None:
-        """What has to be decided still, is remembered by what it was."""
+        """Record a step. Objects with unresolved conflicts keep their old base, so that the conflicts persist."""
         view = self.view(now)
         if len(clashes) == len(view.clashes) and says(document) == says(view.copy.cib):
             return
@@ -160,20 +161,20 @@ class Draft:
         self.become(base, document, said)
 
     def become(self, base: Element, document: Element, said: str) -> None:
-        """Take a step to what `document` makes of `base`."""
+        """Append a stage that changes `base` into `document`."""
         names = tuple(touched_names(WorkingCopy.between(base, document)))
         made = DraftStage(next(_numbers), said[:SAID_MAX] or "a change", names, _packed(base), _packed(document))
         stages, place = self._at
         kept = (*stages[: place + 1], made)[-STEPS_MAX:]
         while len(kept) > 2 and sum(len(each.base) + len(each.text) for each in kept) > BYTES_MAX:
             kept = kept[1:]
-        # The first one is where undoing ends.
+        # The oldest remaining stage cannot be undone.
         self._at = (replace(kept[0], said=""), *kept[1:]), len(kept) - 1
 
 
 @contextmanager
 def only_text() -> Iterator[None]:
-    """Raises LanguageError for what no document can have: it was typed, or sent by somebody who tries things out."""
+    """Convert errors about characters that are invalid in XML into LanguageError."""
     try:
         yield
     except ValueError as error:
@@ -183,17 +184,17 @@ def only_text() -> Iterator[None]:
 
 
 def _is_same(one: Element, other: Element) -> bool:
-    """Whether the configuration is: the document around it changes with each change of the status."""
+    """Return whether two CIBs have the same configuration section."""
     return one is other or serialise(configuration_in(one)) == serialise(configuration_in(other))
 
 
 def copy_of(stage: DraftStage) -> WorkingCopy:
-    """What was changed, on top of what was in force then."""
+    """Return a stage as a working copy on its original base."""
     return WorkingCopy.between(parse_xml(zlib.decompress(stage.base)), parse_xml(zlib.decompress(stage.text)))
 
 
 def seen_from(stage: DraftStage, now: Element) -> DraftedConfiguration:
-    """A stage on top of what is in force now."""
+    """Merge a stage into the current configuration."""
     document, clashes = merged(copy_of(stage), now)
     for each in clashes:
         _put(document.root, each.key, each.settled("yours"))

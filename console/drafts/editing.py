@@ -1,4 +1,4 @@
-"""Changing one object, or making one: by a form, by lines, or as XML. All three are the same object."""
+"""Creates or edits a configuration object through a form, crm syntax or XML."""
 
 from __future__ import annotations
 
@@ -41,35 +41,38 @@ VIEWS = ("form", "text", "xml")
 
 
 class EditTarget(Struct, frozen=True):
-    """What is changed: an object by its name, or a new one of a kind."""
+    """Identifies the object to edit: an existing one by name, or a new one by type."""
 
     object: str = ""
     kind: str = ""
     agent: str = ""
-    """Of a new primitive."""
+    """The agent of a new primitive."""
 
 
 class OpenedObject(Struct, frozen=True):
-    """An object that is changed. `element`: it is there; `thing`: the shell's language can say it."""
+    """An object opened for editing.
+
+    `element` is None for a new object, and `thing` is None if crm syntax cannot express it.
+    """
 
     element: Element | None
     thing: ConfigurationObject | None
     is_all: bool = False
-    """It is the whole configuration, as lines."""
+    """Whether the whole configuration is being edited as text."""
 
     @property
     def name(self) -> str:
-        """What it is called; empty while it is new."""
+        """Return the object's ID, or "" for a new object."""
         return object_id(self.element) if self.element is not None else ""
 
     @property
     def kind(self) -> str:
-        """The word that begins its line; empty while it is new."""
+        """Return the object's crm keyword, or "" for a new object."""
         return kind_of(self.element) if self.element is not None else ""
 
 
 def opened(copy: WorkingCopy, subject: EditTarget, known: Known) -> OpenedObject:
-    """The object that is meant. Raises Failure where there is none."""
+    """Open an existing object or prepare a new one. Raise Failure for an unknown name or type."""
     if subject.object:
         element = object_of(copy, subject.object)
         return OpenedObject(element, thing_of(element))
@@ -98,7 +101,7 @@ def opened(copy: WorkingCopy, subject: EditTarget, known: Known) -> OpenedObject
 
 
 def form(copy: WorkingCopy, subject: OpenedObject, known: Known) -> list[FieldGroup]:
-    """The form of it; empty where it has none. A new object begins with its name."""
+    """Return an object's form, or an empty list if it has none. The form for a new object starts with its name."""
     thing = subject.thing
     if subject.element is not None:
         return form_of(copy, thing, known)
@@ -113,7 +116,7 @@ def form(copy: WorkingCopy, subject: OpenedObject, known: Known) -> list[FieldGr
 
 
 def lines(copy: WorkingCopy, subject: OpenedObject) -> str:
-    """It as the shell shows it; of a new object what is known of it."""
+    """Return an object in crm syntax. A new object has its initial values."""
     if subject.is_all:
         return whole_text(copy)
     if subject.element is not None:
@@ -122,7 +125,7 @@ def lines(copy: WorkingCopy, subject: OpenedObject) -> str:
 
 
 def xml(subject: OpenedObject) -> str:
-    """It as XML; empty where it is new."""
+    """Return an object as XML, or "" for a new object."""
     return xml_of_object(subject.element) if subject.element is not None else ""
 
 
@@ -133,18 +136,18 @@ def _shown(copy: WorkingCopy, subject: OpenedObject, view: str) -> str:
 
 
 def _plain(text: str) -> str:
-    """Browsers end lines in their own way."""
+    """Normalise the line endings and surrounding whitespace of submitted text."""
     return text.replace("\r\n", "\n").strip()
 
 
 def save(copy: WorkingCopy, subject: OpenedObject, view: str, given: Mapping[str, str]) -> None:
-    """Let it be what was filled in or typed, or be no more. Raises LanguageError and Failure."""
+    """Create, update or remove an object according to the submitted data. Raises LanguageError or Failure."""
     there = subject.element
     if view == "remove":
         remove(copy, subject.name)
         return
     if view in ("text", "xml") and _plain(given.get("text", "")) == _plain(_shown(copy, subject, view)):
-        return  # it would only be written in another way
+        return  # Saving unchanged text would only reformat the object.
     if view == "text":
         if there is None and not subject.is_all:
             add_lines(copy, given.get("text", ""))

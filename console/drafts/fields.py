@@ -1,4 +1,4 @@
-"""What can be filled in, what it may hold, and what of it stands in sets of values."""
+"""Form fields, their validation, and their mapping to attribute sets."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from manage.language.objects import AttributeSet, Pair
 from manage.language.secret_values import MASK, is_masked
 
 NEW = "+"
-"""Stands behind the name of a set in the fields for values that have no field: `params+0.name`, `params+0.value`."""
+"""The separator in the field names for custom attributes, as in `params+0.name` and `params+0.value`."""
 NEW_MAX = 50
 FEW = 6
-"""So many values that are not set are shown at once."""
+"""The maximum number of unset fields that are shown without being collapsed."""
 _PATTERNS = {
     "integer": r"[+\-]?([0-9]+|INFINITY)",
     "nonnegative_integer": "[0-9]+",
@@ -26,53 +26,53 @@ _PATTERNS = {
     "duration": r"\s*[+\-]?[0-9]+(\.[0-9]+)?\s*([uUmM]?[sS].*|[mMhH].*)?|\s*P.+",
     "time_of_day": "([01]?[0-9]|2[0-3]):[0-5][0-9]|never",
 }
-"""The same for browsers, while somebody types; what they let pass is looked at here."""
+"""Patterns for validation in the browser. The server validates the values again."""
 _BOOLEAN = ("true", "false")
 
 
 class Field(Struct):
-    """One value."""
+    """One input field of a form."""
 
     name: str
-    """In the form that is sent."""
+    """The field's name in the submitted form."""
     label: str
     value: str = ""
     kind: str = "string"
-    """See `Setting`; or `secret`, `name` (of a new object), `resource`, `resources`, `node`."""
+    """A `Setting` type, or one of `secret`, `name`, `resource`, `resources` and `node`."""
     default: str = ""
-    """What holds where nothing is written. It is shown, and never written."""
+    """The default value, which is displayed as a hint and never saved."""
     about: str = ""
     more: str = ""
     words: tuple[str, ...] = ()
-    """What can be chosen."""
+    """The options of a selection field."""
     required: bool = False
     expected: str = ""
-    """What it may hold, where that can be told of a value."""
+    """A description of the valid values, if the type restricts them."""
     pattern: str = ""
     problem: str = ""
-    """What is wrong with the value."""
+    """The validation error, if any."""
     doubt: str = ""
-    """What may be wrong with it."""
+    """The validation warning, if any."""
 
 
 class FieldGroup(Struct):
-    """Fields that belong together."""
+    """A section of a form."""
 
     title: str
     fields: list[Field]
     more: list[Field] = field(default_factory=list)
-    """Those that hardly anybody needs, and that have no value."""
+    """Rarely used fields without a value, which are collapsed by default."""
     others: str = ""
-    """The name of the set that can have other values too; empty: there are no others."""
+    """The attribute set that accepts custom names in this section, if any."""
 
 
 def field_of(setting: Setting, prefix: str, value: str | None, *, required: bool = False) -> Field:
-    """The field for something that can be set by name."""
+    """Return the form field for a setting."""
     secret = is_masked(setting.name, value or "")
     kind = "secret" if secret else "duration" if setting.kind == "timeout" else setting.kind
     words = setting.words or (_BOOLEAN if kind == "boolean" else ())
     if value and words and value not in words:
-        words = (*words, value)  # an older word, or one that means the same
+        words = (*words, value)  # Keep a legacy value or synonym selectable.
     return Field(
         f"{prefix}{setting.name}", setting.name, _shown(value, secret=secret), kind, setting.default, setting.short,
         setting.more, words, required, problem(setting, "?"), _PATTERNS.get(kind, ""),
@@ -84,7 +84,7 @@ def _shown(value: str | None, *, secret: bool) -> str:
 
 
 def setting_problem(setting: Setting, value: str) -> str:
-    """What is wrong with a value; empty: nothing."""
+    """Return the validation error for a value, or "" if it is valid."""
     if not value or value == MASK:
         return ""
     expected = problem(setting, value)
@@ -92,7 +92,7 @@ def setting_problem(setting: Setting, value: str) -> str:
 
 
 def plain_set(sets: Iterable[object], keyword: str) -> AttributeSet | None:
-    """The first set of a kind that holds everywhere: a form shows that one."""
+    """Return the first attribute set of a type that has no rule, score or reference. Forms edit only that set."""
     return next((each for each in sets if isinstance(each, AttributeSet) and _is_plain(each, keyword)), None)
 
 
@@ -101,7 +101,7 @@ def _is_plain(content: AttributeSet, keyword: str) -> bool:
 
 
 def values_in(content: AttributeSet | None) -> dict[str, str]:
-    """The values of a set that have one: a field can show them."""
+    """Return the attributes of a set that have a value."""
     return {pair.name: pair.value for pair in content.pairs if pair.value is not None} if content is not None else {}
 
 
@@ -114,7 +114,10 @@ def set_part(
     *,
     first: Iterable[str] = (),
 ) -> FieldGroup:
-    """The fields of a set: those that are needed, that have a value, or are `first`; then the others that are known."""
+    """Return the form section for an attribute set.
+
+    Required fields, fields with a value and those in `first` are always visible.
+    """
     values, needed, wanted = values_in(plain_set(sets, keyword)), set(required), set(first)
     named = {name: setting for setting in known for name in setting.names}
     fields, more = list[Field](), list[Field]()
@@ -140,7 +143,7 @@ def set_part(
 
 
 def given_values(given: Mapping[str, str], keyword: str) -> dict[str, str]:
-    """What was filled in for a set, by name; the rows for other names too."""
+    """Return the submitted values for an attribute set, including custom attributes."""
     found = {name.partition(".")[2]: value for name, value in given.items() if name.startswith(f"{keyword}.")}
     for number in range(NEW_MAX):
         row = f"{keyword}{NEW}{number}."
@@ -150,9 +153,9 @@ def given_values(given: Mapping[str, str], keyword: str) -> dict[str, str]:
 
 
 def with_values(sets: tuple[object, ...], keyword: str, given: Mapping[str, str]) -> tuple[object, ...]:
-    """The sets with what was filled in; an empty field is a value that is not there. All else stays as it is.
+    """Return the attribute sets updated with submitted values.
 
-    A mask is the secret that it was shown for.
+    An empty value removes the attribute. A mask keeps the existing secret.
     """
     content = plain_set(sets, keyword)
     before = values_in(content)

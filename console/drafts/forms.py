@@ -1,4 +1,4 @@
-"""The form of an object, and the object that a filled-in form describes. What has no form is text."""
+"""Converts configuration objects to forms and back. Objects without a form are edited as text."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from manage.language.read import NotExpressible
 from manage.language.translation import read
 
 Known = Callable[[AgentSpec], AgentMetadata | None]
-"""What an agent says about itself."""
+"""A function that returns an agent's metadata."""
 _INFINITY = re.compile(r"^\s*([+-]?)inf(inity)?\s*$", re.IGNORECASE)
 _NODE_ATTRIBUTES = (
     Setting("standby", "select", "off", "let it run no resources", words=("on", "off")),
@@ -45,7 +45,7 @@ _OF_SETS: dict[str, tuple[str, tuple[Setting, ...], tuple[str, ...]]] = {
 
 
 def thing_of(element: Element) -> ConfigurationObject | None:
-    """An object as the shell's language has it; None where that has no words for it."""
+    """Convert an XML element to a configuration object. Return None if crm syntax cannot express it."""
     try:
         return read(element)
     except NotExpressible:
@@ -53,7 +53,7 @@ def thing_of(element: Element) -> ConfigurationObject | None:
 
 
 def agent_of(copy: WorkingCopy, thing: ConfigurationObject | None) -> AgentSpec | None:
-    """The agent of a primitive, which may be that of its template."""
+    """Return a primitive's agent, which it may inherit from a template."""
     if not isinstance(thing, Primitive):
         return None
     if thing.agent is not None or not thing.template:
@@ -64,7 +64,7 @@ def agent_of(copy: WorkingCopy, thing: ConfigurationObject | None) -> AgentSpec 
 
 
 def form_of(copy: WorkingCopy, thing: ConfigurationObject | None, known: Known) -> list[FieldGroup]:
-    """What can be filled in; empty where an object has no form."""
+    """Return an object's form, or an empty list if it has none."""
     match thing:
         case Primitive():
             agent = agent_of(copy, thing)
@@ -85,7 +85,7 @@ def form_of(copy: WorkingCopy, thing: ConfigurationObject | None, known: Known) 
 
 
 def filled(thing: ConfigurationObject, given: Mapping[str, str]) -> ConfigurationObject:
-    """The object that a form describes. Fields that it lacks stay as they are. Raises LanguageError."""
+    """Return an object updated from a submitted form. Missing fields keep their values. Raises LanguageError."""
     match thing:
         case Primitive():
             return filled_primitive(thing, given)
@@ -107,7 +107,7 @@ def filled(thing: ConfigurationObject, given: Mapping[str, str]) -> Configuratio
 
 
 def with_given(parts: list[FieldGroup], given: Mapping[str, str]) -> int:
-    """Put what somebody has typed into a form, and what is wrong with it; returns how many fields are wrong."""
+    """Fill a form with submitted values, validate them, and return the number of invalid fields."""
     wrong = 0
     for part in parts:
         for field in list(part.more):
@@ -124,11 +124,11 @@ def with_given(parts: list[FieldGroup], given: Mapping[str, str]) -> int:
 def _problem(field: Field) -> str:
     if field.required and not field.value.strip():
         return "this is required"
-    words = () if field.kind == "boolean" else field.words  # it may be spelled in other ways too
+    words = () if field.kind == "boolean" else field.words  # Booleans have several valid spellings.
     return setting_problem(Setting(field.label, field.kind, "", "", words=words), field.value)
 
 
 def as_stored(parts: list[FieldGroup], given: Mapping[str, str]) -> dict[str, str]:
-    """What somebody has typed as the configuration has it: `inf` is what a line says for INFINITY."""
+    """Normalise submitted scores, replacing `inf` with INFINITY."""
     scores = {field.name for part in parts for field in (*part.fields, *part.more) if field.kind == "score"}
     return {name: _INFINITY.sub(r"\1INFINITY", value) if name in scores else value for name, value in given.items()}

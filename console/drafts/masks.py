@@ -1,4 +1,4 @@
-"""Secrets never leave: what was shown has masks in their place, which become the values again when it comes back."""
+"""Restores the secrets that were masked in an object before it was sent to the browser."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from manage.language.secret_values import MASK
 
 
 def unmasked(element: Element, copy: WorkingCopy) -> Element:
-    """An object that somebody has seen as XML, with the values behind its masks as far as they are known."""
+    """Replace the masks in submitted XML with the original secrets, where those are known."""
     for part in reversed([part for part in descendants(element) if part.tag in RESOURCES and part is not element]):
         unmask(part, copy.root, copy.base)
     unmask(element, copy.root, copy.base)
@@ -19,7 +19,7 @@ def unmasked(element: Element, copy: WorkingCopy) -> Element:
 
 
 def masks_left(copy: WorkingCopy) -> list[Report]:
-    """Masks that would become values: whoever typed the secret has to do it again."""
+    """Return an error for each mask whose secret is unknown, so that the mask is not saved as a value."""
     before = {pair.get("id") for pair in descendants(copy.base) if pair.get("value") == MASK}
     reports = []
     for element in copy.objects():

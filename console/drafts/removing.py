@@ -1,4 +1,4 @@
-"""Taking an object away, and letting one be as it is in force."""
+"""Deletes or reverts a single object in a draft."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from manage.language.translation import read
 
 
 def remove(copy: WorkingCopy, name: str) -> None:
-    """Take an object away, with what would mean nothing without it. Raises LanguageError."""
-    copy.delete([name], force=True)  # what that stops is shown before it is applied
+    """Delete an object and the objects that depend on it. Raises LanguageError."""
+    copy.delete([name], force=True)  # The preview shows which resources this stops.
 
 
 def leave(copy: WorkingCopy, name: str) -> None:
-    """Let an object be as it was before the draft. Raises LanguageError."""
+    """Revert an object to its state before the draft. Raises LanguageError."""
     before = WorkingCopy(copy.base)
     old = before.find_all(name)
     if old:
@@ -34,7 +34,7 @@ def _thing(element: Element) -> ConfigurationObject:
 
 
 def in_its_section(made: Element, model: Element) -> Element:
-    """Sets of defaults say by their section what they are for; `made` gets that of `model`."""
+    """Wrap `made` in the parent section of `model` if it is a set of defaults, whose meaning depends on the section."""
     section = parent_of(model)
     if model.tag != "meta_attributes" or section is None:
         return made

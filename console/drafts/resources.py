@@ -1,4 +1,4 @@
-"""The forms of resources: an agent with its values and operations, and what holds other resources."""
+"""Forms for primitives, groups and clones."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from manage.language.objects import AgentSpec, AttributeSet, Container, Operatio
 
 _OPERATION = {setting.name: setting for setting in OPERATION_ATTRIBUTES}
 _SHOWN = ("interval", "timeout", "on-fail", "role")
-"""What a form has of an operation; the rest stays as it is."""
+"""The operation attributes that a form can edit. Other attributes are preserved."""
 _USUAL = ("monitor", "start", "stop")
 _OF_DEVICES = ("ip", "username", "password", "plug", "pcmk_host_list")
-"""What most fencing devices need, although their agents do not say so."""
+"""Parameters that most fence devices need, although their metadata does not mark them as required."""
 
 
 def primitive_parts(thing: Primitive, agent: AgentSpec | None, metadata: AgentMetadata | None) -> list[FieldGroup]:
-    """The form of a primitive or of a template."""
+    """Return the form for a primitive or template."""
     known = settings_of(agent, metadata) if agent is not None else []
     parameters = metadata.parameters if metadata is not None else ()
     is_device = agent is not None and agent.standard == "stonith"
@@ -54,7 +54,7 @@ def primitive_parts(thing: Primitive, agent: AgentSpec | None, metadata: AgentMe
 
 
 def _operations_part(thing: Primitive, metadata: AgentMetadata | None) -> FieldGroup:
-    """A row for each operation, and for the usual ones that are not there."""
+    """Return fields for each configured operation, and for monitor, start and stop if they are missing."""
     own, is_shared = _operations(thing)
     part = FieldGroup("Operations", [], [])
     if is_shared:
@@ -96,13 +96,13 @@ def _advised(metadata: AgentMetadata | None, name: str) -> dict[str, str]:
 
 
 def _operations(thing: Primitive) -> tuple[tuple[Operation, ...], bool]:
-    """Its own, and whether they are those of another one."""
+    """Return a primitive's operations, and whether they are a reference to another resource's operations."""
     found = next((each for each in thing.parts if isinstance(each, Operations)), None)
     return (found.operations, bool(found.reference)) if found is not None else ((), False)
 
 
 def filled_primitive(thing: Primitive, given: Mapping[str, str]) -> Primitive:
-    """A primitive as a form describes it."""
+    """Return the primitive described by a submitted form."""
     parts: tuple[object, ...] = thing.parts
     for keyword in ("params", "meta", "utilization"):
         parts = with_values(parts, keyword, given_values(given, keyword))
@@ -119,7 +119,7 @@ def filled_primitive(thing: Primitive, given: Mapping[str, str]) -> Primitive:
 
 
 def _filled_operations(thing: Primitive, given: Mapping[str, str]) -> tuple[Operation, ...]:
-    """An operation whose fields were all emptied goes."""
+    """Return the operations in a submitted form. Clearing all fields of an operation removes it."""
     found = []
     own, is_shared = _operations(thing)
     if is_shared:
@@ -139,7 +139,7 @@ def _filled_operations(thing: Primitive, given: Mapping[str, str]) -> tuple[Oper
 
 
 def new_primitive(name: str, agent: AgentSpec, metadata: AgentMetadata | None) -> Primitive:
-    """What a new resource of an agent begins with: it is watched, and gets the time that its agent needs."""
+    """Return a new primitive with a monitor operation and the timeouts that its agent recommends."""
     made = []
     for task in _USUAL:
         advised = _advised(metadata, task)
@@ -152,7 +152,7 @@ def new_primitive(name: str, agent: AgentSpec, metadata: AgentMetadata | None) -
 
 
 def container_parts(thing: Container) -> list[FieldGroup]:
-    """The form of a group or clone."""
+    """Return the form for a group or clone."""
     is_group = thing.keyword == "group"
     about = "In the order in which they start." if is_group else "A resource or a group."
     member = Field("members", "members" if is_group else "of", " ".join(thing.members), "resources", about=about)
@@ -173,7 +173,7 @@ def _each_once(settings: Iterable[Setting]) -> tuple[Setting, ...]:
 
 
 def filled_container(thing: Container, given: Mapping[str, str]) -> Container:
-    """A group or clone as a form describes it."""
+    """Return the group or clone described by a submitted form."""
     members = tuple(given["members"].replace(",", " ").split()) if "members" in given else thing.members
     sets = with_values(thing.sets, "meta", given_values(given, "meta"))
     return Container(
@@ -183,6 +183,6 @@ def filled_container(thing: Container, given: Mapping[str, str]) -> Container:
 
 
 def free_name(beginning: str, taken: Iterable[str]) -> str:
-    """A name for a new object that nothing has yet."""
+    """Return an unused ID, appending a number to `beginning` if necessary."""
     there = set(taken)
     return next(name for number in count(1) if (name := f"{beginning}{number if number > 1 else ''}") not in there)

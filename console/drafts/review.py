@@ -1,4 +1,4 @@
-"""What is wrong with a draft, and with which object."""
+"""Validates a draft and assigns each problem to an object."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from manage.language.objects import AgentSpec
 
 
 class DraftProblem(Struct, frozen=True):
-    """One thing that is wrong. `object`: with what; empty: with all of it."""
+    """A validation error or warning. `object` is empty if it concerns the whole configuration."""
 
     object: str
     severity: str
@@ -29,13 +29,13 @@ class DraftProblem(Struct, frozen=True):
 
 
 def agents_in(view: DraftedConfiguration) -> list[AgentSpec]:
-    """The agents of what a draft changes."""
+    """Return the agents of the resources that a draft changes."""
     found = [agent_of(view.copy, thing_of(each)) for name in view.names for each in view.copy.find_all(name)]
     return list(dict.fromkeys(agent for agent in found if agent is not None))
 
 
 def problems_of(view: DraftedConfiguration, agents: KnownAgents, *, live: bool) -> list[DraftProblem]:
-    """All that is wrong since the draft, errors first. `live`: a missing agent is an error, since it is to run here."""
+    """Return the problems that a draft introduces, errors first. With `live`, a missing agent is an error."""
     reports: list[Report] = []
     if view.names:
         reports = check_for_cluster(view.copy, agents, known_locally) if live else check_for_file(view.copy)
@@ -47,12 +47,12 @@ def problems_of(view: DraftedConfiguration, agents: KnownAgents, *, live: bool) 
 
 
 def _sentence(report: Report, owners: dict[str, str]) -> str:
-    """Without the name of the object where it stands beside it."""
+    """Return a problem's message, omitting the object's name if the page already shows it."""
     return report.text if report.id in owners else report.sentence()
 
 
 def _owners(copy: WorkingCopy) -> dict[str, str]:
-    """The object that each id belongs to."""
+    """Map each XML ID to the configuration object that contains it."""
     found: dict[str, str] = {}
     for element in copy.objects():
         name = object_id(element)

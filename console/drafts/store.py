@@ -1,4 +1,4 @@
-"""The drafts of all users, and the order that applies one."""
+"""Stores the drafts of all users and defines the action that applies a draft."""
 
 from __future__ import annotations
 
@@ -15,26 +15,26 @@ from manage.configuration.commit import Conflict, commit
 from manage.ground.failure import Failure
 
 APPLY = "draft.apply"
-"""The action of the order. Its name is that of a draft and of the stage that somebody was shown: `DRAFT.STAGE`."""
+"""The action that applies a draft. Its target, `DRAFT.STAGE`, identifies the stage that was previewed."""
 OF_EACH_MAX = 20
 THROWN_MAX = 100
 KEPT_S = 30 * 86400
-"""So long after its last use a draft is forgotten."""
+"""How long an unused draft is kept."""
 
 
 class Drafts:
-    """In the memory of this process; a browser that has shown one can bring it back after that.
+    """The in-memory store of drafts. After a restart, browsers can restore drafts from their own backups.
 
-    Only the thread that makes pictures adds any or takes one away; orders are looked up from elsewhere too.
+    Only the page thread adds or discards drafts. Other threads may look them up.
     """
 
     def __init__(self) -> None:
         self._drafts: dict[str, Draft] = {}
         self._thrown: dict[str, Draft] = {}
-        """Those that were thrown away last: it may have been a slip."""
+        """Recently discarded drafts, which can still be restored."""
 
     def of(self, user: str) -> list[Draft]:
-        """Those of a user, the last used first."""
+        """Return a user's drafts, most recently used first."""
         oldest = time.time() - KEPT_S
         for each in list(self._drafts.values()):
             if each.used < oldest:
@@ -42,11 +42,11 @@ class Drafts:
         return sorted((each for each in list(self._drafts.values()) if each.user == user), key=lambda each: -each.used)
 
     def others(self, user: str) -> list[Draft]:
-        """Those that other users have not applied yet."""
+        """Return the unapplied drafts of all other users."""
         return [each for each in list(self._drafts.values()) if each.user != user and not each.is_applied]
 
     def find(self, name: str, user: str) -> Draft:
-        """A user's draft. Raises Failure where he has none of that name."""
+        """Return a user's draft by name. Raise Failure if it does not exist."""
         found = next((each for each in self.of(user) if each.name == name), None)
         if found is None:
             raise Failure(exit_codes.NO_SUCH, f"there is no draft '{name}' any more, or it is not yours")
@@ -54,11 +54,11 @@ class Drafts:
         return found
 
     def sent(self, form: str, user: str) -> Draft | None:
-        """The draft that a form has changed already; None where it is sent for the first time."""
+        """Return the draft to which this form was already submitted, if any."""
         return next((each for each in self.of(user) if form and form in each.sent), None)
 
     def keep(self, draft: Draft) -> None:
-        """Take in a new one. Raises Failure where its user has too many."""
+        """Add a draft. Raise Failure if its user has reached the limit."""
         there = self.of(draft.user)
         if len(there) >= OF_EACH_MAX:
             done = next((each for each in reversed(there) if each.is_applied), None)
@@ -69,18 +69,18 @@ class Drafts:
         self._drafts[draft.name] = draft
 
     def drop(self, name: str, user: str) -> None:
-        """Throw one away; for a while it can be had back. Raises Failure where there is none."""
+        """Discard a draft, keeping it restorable for a while. Raise Failure if it does not exist."""
         draft = self.find(name, user)
         del self._drafts[draft.name]
         self._thrown = dict([*self._thrown.items(), (draft.name, draft)][-THROWN_MAX:])
 
     def thrown(self, name: str, user: str) -> Draft | None:
-        """One that its user has thrown away and can have back; None: there is none."""
+        """Return a user's discarded draft if it can still be restored."""
         found = self._thrown.get(name)
         return found if found is not None and found.user == user else None
 
     def have_back(self, name: str, user: str) -> None:
-        """Take it in again. Raises Failure where it is gone for good, or there are too many."""
+        """Restore a discarded draft. Raise Failure if it is gone or the user has reached the limit."""
         draft = self.thrown(name, user)
         if draft is None:
             raise Failure(exit_codes.NO_SUCH, f"there is no draft '{name}' any more")
@@ -88,7 +88,7 @@ class Drafts:
         del self._thrown[name]
 
     def kind(self, order: Order, user: str) -> OrderKind:
-        """How an order is carried out that applies a draft. Raises Failure where it is another one by now."""
+        """Return the action definition that applies a draft. Raise Failure if the draft changed after its preview."""
         name, _, number = order.name.partition(".")
         draft = self.find(name, user)
         stage = draft.stage
@@ -104,18 +104,18 @@ class Drafts:
 
 
 def order_to_apply(draft: Draft) -> Order:
-    """What applies a draft as it is now."""
+    """Return the request that applies the current stage of a draft."""
     return Order(APPLY, f"{draft.name}.{draft.stage.number}")
 
 
 def title_of(stage: DraftStage) -> str:
-    """A draft in a few words."""
+    """Return a short title that names the objects in a draft."""
     named, more = ", ".join(stage.names[:3]), len(stage.names) - 3
     return f"the draft of {named}{f' and {more} more' if more > 0 else ''}" if named else "an empty draft"
 
 
 def apply(stage: DraftStage, backend: Backend) -> None:
-    """Write it as one change on top of what is in force by then. Raises Failure; then nothing was written."""
+    """Commit a stage atomically on top of the current configuration. On Failure, nothing is written."""
     copy = copy_of(stage)
     if masked := masks_left(copy):
         raise Failure(exit_codes.DATA_ERROR, masked[0].text)

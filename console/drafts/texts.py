@@ -1,4 +1,4 @@
-"""An object as lines of the shell and as XML, and what is typed there taken in again."""
+"""Renders configuration objects as crm syntax or XML, and loads the edited text."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from manage.language.objects import ConfigurationObject, RawXml
 from manage.language.secret_values import without_secrets
 
 SOURCE = "text"
-"""What faults of a text name it by: `text:3`."""
+"""The source name in syntax errors, as in `text:3`."""
 
 
 def object_of(copy: WorkingCopy, name: str) -> Element:
-    """The object of that name. Raises Failure with the nearest name where there is none."""
+    """Return the named object. Raise Failure with a suggestion if it does not exist."""
     element = copy.find(name)
     if element is None:
         near = did_you_mean(name, copy.names())
@@ -33,24 +33,24 @@ def object_of(copy: WorkingCopy, name: str) -> Element:
 
 
 def lines_of(copy: WorkingCopy, elements: Iterable[Element]) -> str:
-    """Objects as `crm configure show` prints them; secrets are masked."""
+    """Return objects as `crm configure show` prints them, with secrets masked."""
     return text_of(copy, list(elements))
 
 
 def whole_text(copy: WorkingCopy) -> str:
-    """The whole configuration."""
+    """Return the whole configuration in crm syntax."""
     return text_of(copy, select(copy, []))
 
 
 def xml_of_object(element: Element) -> str:
-    """An object as it stands in the document; secrets are masked."""
+    """Return an object's XML with secrets masked."""
     return to_text(in_its_section(without_secrets(element), element))
 
 
 def take_lines(copy: WorkingCopy, text: str, instead_of: Iterable[Element] = ()) -> list[str]:
-    """Let objects become what a text says. Those that it lacks go; returns the names of what it has.
+    """Replace the objects `instead_of` with those defined in `text`, and return the new names.
 
-    Raises Failure with all faulty lines, LanguageError.
+    Raises LanguageError, or Failure with all syntax errors.
     """
     entries = parse_text(text.replace("\r\n", "\n"), SOURCE)
     things = [_unmasked(entry.thing, copy) for entry in entries]
@@ -60,13 +60,13 @@ def take_lines(copy: WorkingCopy, text: str, instead_of: Iterable[Element] = ())
 
 
 def add_lines(copy: WorkingCopy, text: str) -> None:
-    """Add what a text says, and let objects that are there become it. Raises Failure, LanguageError."""
+    """Add or update the objects defined in `text`. Raises Failure or LanguageError."""
     entries = parse_text(text.replace("\r\n", "\n"), SOURCE)
     load_objects(copy, [_unmasked(each.thing, copy) for each in entries], "update", [each.remarks for each in entries])
 
 
 def take_xml(copy: WorkingCopy, text: str, instead_of: Element | None) -> None:
-    """Let an object become an element that was typed, or add it. Raises LanguageError."""
+    """Add an object from XML, or replace `instead_of` with it. Raises LanguageError."""
     thing = _element(text.strip(), copy)
     if instead_of is not None:
         replace_objects(copy, [instead_of], [thing])
@@ -76,22 +76,22 @@ def take_xml(copy: WorkingCopy, text: str, instead_of: Element | None) -> None:
 
 
 def with_members(elements: Iterable[Element]) -> list[Element]:
-    """The same and all that they hold, in an order in which a text of them can be loaded."""
+    """Return objects together with their members, in dependency order."""
     found = [each for element in elements for each in (element, *objects_in(element))]
     return as_loaded(list(dict.fromkeys(found)))
 
 
 def _unmasked(thing: ConfigurationObject, copy: WorkingCopy) -> ConfigurationObject:
-    """Lines are unmasked where they are put; an element that stands in one is taken as it is."""
+    """Restore the secrets in a raw XML object. Other objects are unmasked when they are stored."""
     return _element(thing.text, copy) if isinstance(thing, RawXml) else thing
 
 
 def _element(text: str, copy: WorkingCopy) -> RawXml:
-    """An element that was typed, with the secrets behind its masks. Raises LanguageError."""
+    """Parse submitted XML and restore its masked secrets. Raises LanguageError."""
     try:
         element = unmasked(parse_xml(text), copy)
         line = to_line(element)
-        parse_xml(line)  # what refers to a document type, which it no longer has, is none by itself
+        parse_xml(line)  # Reject references to entities of the discarded DTD.
     except MalformedXml as error:
         raise LanguageError("", f"this is not XML: {error}") from None
     return RawXml(line, element.get("id", ""))

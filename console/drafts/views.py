@@ -1,4 +1,4 @@
-"""A draft as plain values: pages and JSON are made of them. Secrets are masked."""
+"""View models for drafts, used by pages and JSON responses. Secrets are masked."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from manage.configuration.working_copy import WorkingCopy
 from manage.language.secret_values import PATTERNS
 
 _CONTEXT = 20
-"""So many equal lines around what differs: nearly every object is shown whole."""
+"""The number of context lines in a diff, enough to show almost any object in full."""
 _WHOLE = 100_000
 _SHOWN = "\0"
-"""Stands between a line as it is and as it is shown; no line has it."""
+"""The separator between a line and its masked form. It cannot occur in a line."""
 
 
 class Changed(Struct, frozen=True):
@@ -32,30 +32,33 @@ class Changed(Struct, frozen=True):
     change: str
     """new, changed or gone"""
     lines: tuple[str, ...]
-    """What differs, with `+` and `-` in front; lines that stay are there for orientation."""
+    """The diff, with `+` and `-` prefixes and context lines."""
     problems: tuple[DraftProblem, ...]
     also: tuple[str, ...]
-    """Who else has a draft with it."""
+    """Other users whose drafts change the same object."""
 
 
 class Contradiction(Struct, frozen=True):
-    """An object that somebody else has changed in another way meanwhile. An empty text: it is not there."""
+    """A conflict between a draft and another user's change.
+
+    An empty text means that the object is absent in that version.
+    """
 
     name: str
     object: str
-    """What people call it by; `name` has its element too, and is what decides about it."""
+    """The object's ID for display. `name` also includes the element type and identifies the conflict."""
     was: str
     theirs: str
     yours: str
     lines: tuple[str, ...] = ()
-    """What is to be decided: `-` is theirs, `+` is yours; the lines between name the resources that they are in."""
+    """The conflicting lines: `-` for the cluster's version and `+` for the draft's. Context lines name the resource."""
     changed_by: str = ""
     changed_at: str = ""
-    """Who has changed the configuration last, and when."""
+    """The time of the last configuration change, which `changed_by` made."""
 
 
 class DraftView(Struct, frozen=True):
-    """A draft. Times are seconds since the epoch."""
+    """A draft with its changes, conflicts and validation problems. Times are in seconds since the epoch."""
 
     id: str
     began: int
@@ -63,18 +66,18 @@ class DraftView(Struct, frozen=True):
     applied: bool
     names: tuple[str, ...]
     undo: str
-    """What the last step did; empty: nothing can be taken back."""
+    """A description of the step that can be undone, if any."""
     redo: str
     contradictions: tuple[Contradiction, ...]
     objects: tuple[Changed, ...]
     problems: tuple[DraftProblem, ...]
-    """Those that belong to none of the objects that it changes."""
+    """Problems that do not belong to a changed object."""
 
 
 def told(
     draft: Draft, view: DraftedConfiguration, problems: Iterable[DraftProblem], others: Iterable[Draft]
 ) -> DraftView:
-    """All of a draft."""
+    """Build the view model of a draft."""
     found, also = list(problems), list(others)
     return DraftView(
         draft.name, draft.began, draft.used, draft.is_applied, view.names, draft.to_undo, draft.to_redo,
@@ -98,7 +101,7 @@ def _changed(name: str, view: DraftedConfiguration, problems: list[DraftProblem]
 def _differences(
     before: WorkingCopy, old: list[Element], after: WorkingCopy, new: list[Element], context: int = _CONTEXT
 ) -> list[str]:
-    """That a secret has changed is told, and not from what to what."""
+    """Return a diff that shows which secrets changed without revealing their values."""
     texts = "\n".join(_masked_lines(before, old)), "\n".join(_masked_lines(after, new))
     return [
         line[0] + line.partition(_SHOWN)[2]
@@ -108,7 +111,7 @@ def _differences(
 
 
 def _masked_lines(copy: WorkingCopy, elements: list[Element]) -> list[str]:
-    """Lines as they are and as they are shown: by the former they are compared."""
+    """Return each line joined with its masked form, so that a diff compares the real values."""
     real, shown = (
         [line.removesuffix(" \\") for line in text_of(copy, elements, obscure=names).splitlines()]
         for names in ((), PATTERNS)
@@ -133,7 +136,7 @@ def _contradiction(clash: Clash, view: DraftedConfiguration) -> Contradiction:
 
 
 def _decisive(lines: list[str]) -> Iterator[str]:
-    """Those that differ, each below the first line of its object."""
+    """Yield the changed lines of a diff, preceded by the first line of their object."""
     head = ""
     for line in lines:
         if not line[1:2].isspace():

@@ -1,4 +1,4 @@
-"""Wizards as forms: a service, an address or a fencing device from a few answers."""
+"""Forms for the wizards that create a service, virtual IP address or fence device."""
 
 from __future__ import annotations
 
@@ -28,14 +28,14 @@ from manage.wizards.placing import place
 from manage.wizards.values import KINDS
 
 _RARE = ("broadcast", "iflabel", "nic")
-"""Parameters that a form folds away."""
+"""Parameters that are collapsed by default."""
 _KINDS = {"time": "duration", "integer": "nonnegative_integer", "port": "port", "boolean": "boolean"}
-"""Kinds of wizards' parameters that other fields have as well."""
+"""Maps wizard parameter types to form field types."""
 _ADDRESSES = ("IPaddr", "IPaddr2", "IPv6addr", "aws-vpc-move-ip", "gcp-vpc-move-route")
 
 
 class SetupStep(Struct, frozen=True):
-    """One of the first things that a cluster needs."""
+    """One item in the setup checklist for a new cluster."""
 
     title: str
     why: str
@@ -44,7 +44,7 @@ class SetupStep(Struct, frozen=True):
 
 
 def first_steps(copy: WorkingCopy) -> list[SetupStep]:
-    """What a new cluster needs, in this order; empty where it has all of it."""
+    """Return the setup checklist, or an empty list if the cluster already has fencing and a service."""
     agents = [(each.get("class"), each.get("type")) for each in descendants(copy.root) if each.tag == "primitive"]
     is_on = property_value(copy, "stonith-enabled") != "false"
     is_fenced = is_on and any(standard == "stonith" for standard, _ in agents)
@@ -60,12 +60,12 @@ def first_steps(copy: WorkingCopy) -> list[SetupStep]:
 
 
 def all_wizards() -> list[Wizard]:
-    """Those of a category stand together."""
+    """Return all wizards, sorted by category and name."""
     return sorted((load(name) for name in names()), key=lambda wizard: (wizard.category, wizard.name))
 
 
 def wizard_named(name: str) -> Wizard:
-    """Raises Failure with the nearest name where there is none."""
+    """Load a wizard. Raise Failure with a suggestion if it does not exist."""
     try:
         return load(name)
     except UnknownWizard as error:
@@ -73,7 +73,7 @@ def wizard_named(name: str) -> Wizard:
 
 
 def wizard_parts(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str]) -> list[FieldGroup]:
-    """The form of a wizard with what was filled in, and what is wrong with it. Other wizards in it have their part."""
+    """Return a wizard's form with submitted values and errors. Each included wizard has its own section."""
     parts: list[FieldGroup] = []
     for include, all_ in groupby(slots(wizard), key=lambda slot: slot.part):
         title = load(include.wizard).summary if include is not None else ""
@@ -103,7 +103,7 @@ def _field(slot: NamedParameter, given: Mapping[str, str], nodes: Sequence[str])
 
 
 def place_wizard(copy: WorkingCopy, wizard: Wizard, given: Mapping[str, str]) -> None:
-    """Add what a wizard makes. Raises Failure with all that is wrong."""
+    """Add a wizard's objects to the working copy. Raise Failure with all validation errors."""
     known = {slot.name for slot in slots(wizard)}
     values = {name: text.strip() for name, text in given.items() if name in known}
     try:
@@ -113,7 +113,7 @@ def place_wizard(copy: WorkingCopy, wizard: Wizard, given: Mapping[str, str]) ->
 
 
 def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[str, str]) -> list[FieldGroup]:
-    """What a fencing agent has to be told, for all nodes and for each."""
+    """Return the form for a fence agent's shared and per-node parameters."""
     fields = []
     for question in questions(metadata, nodes, Given({}, {})):
         name = f"{question.node}:{question.name}" if question.node else question.name
@@ -125,7 +125,7 @@ def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[
 
 
 def place_fencing(copy: WorkingCopy, agent: str, metadata: AgentMetadata, given: Mapping[str, str]) -> None:
-    """Add devices that fence all nodes, and switch fencing on. Raises Failure, LanguageError."""
+    """Add fence devices for all nodes and enable fencing. Raises Failure or LanguageError."""
     nodes, told = fenceable_nodes(copy.document), Given({}, {})
     for question in questions(metadata, nodes, Given({}, {})):
         name = f"{question.node}:{question.name}" if question.node else question.name

@@ -1,4 +1,4 @@
-"""What was found out once about files that do not change."""
+"""A cache for values computed from immutable history files."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ LARGE_MAX = 4
 
 
 class FileCache:
-    """Forgets the oldest. It belongs to one thread."""
+    """A bounded cache that evicts its oldest entries. It is not thread-safe."""
 
     def __init__(self) -> None:
         self._small: dict[Hashable, object] = {}
         self._large: dict[Hashable, object] = {}
 
     def of(self, key: Hashable, make: Callable[[], Value]) -> Value:
-        """The value of this name, made where it is not known."""
+        """Return the cached value for `key`, calling `make` on a miss."""
         return _found(self._small, VALUES_MAX, key, make)
 
     def knows(self, key: Hashable) -> bool:
-        """Whether `of` has the value already."""
+        """Return whether a small value is cached for `key`."""
         return key in self._small
 
     def large(self, key: Hashable, make: Callable[[], Value]) -> Value:
-        """The same for documents and all that is made of them: few are kept."""
+        """Return a cached large value, such as a CIB, calling `make` on a miss. Only a few are kept."""
         return _found(self._large, LARGE_MAX, key, make)
 
 
@@ -42,5 +42,5 @@ def _found(known: dict[Hashable, object], most: int, key: Hashable, make: Callab
 
 
 def stamp(node: str, file: KeptFile) -> Hashable:
-    """The name of a file as it is now."""
+    """Return a cache key that changes whenever the file does."""
     return node, file.name, file.changed_at, file.size

@@ -1,4 +1,4 @@
-"""One change of the configuration: its lines, what keeps it from being taken back, and the documents for that."""
+"""The details of one configuration change: its diff and whether it can be undone."""
 
 from __future__ import annotations
 
@@ -18,30 +18,30 @@ from manage.comparison import configuration_differences
 from manage.language.secret_values import without_secrets
 
 _WHOLE = 1_000_000
-"""Lines around a difference: all."""
+"""A diff context large enough to include every line."""
 
 
 class Changes(Struct, frozen=True):
-    """What somebody changed, and whether that can be taken back."""
+    """The diff of a configuration version, with the options for undoing it."""
 
     version: Version
     lines: list[str]
-    """What went (-) and what came (+), in the language of crm; secrets are masked."""
+    """The diff in crm syntax, with secrets masked."""
     compared_with: str = ""
-    """The lines tell what differs from this version to that one, or to `now`; empty: what it changed itself."""
+    """The version that the diff leads to, or `now`. If empty, the diff shows this version's own changes."""
     secrets: list[str] = field(default_factory=list)
-    """Objects of which a password was changed that this node does not know."""
+    """The objects with a changed password that is not available on this node."""
     in_the_way: list[InTheWay] = field(default_factory=list)
-    """What was changed again since, so that this can't be taken back by itself."""
+    """Later changes to the same objects, which prevent undoing this change alone."""
     later: list[Version] = field(default_factory=list)
-    """What was changed after it, the newest first: all that goes with it when somebody goes back to it."""
+    """The later versions, newest first. Rolling back to this version undoes all of them."""
     orders: list[Order] = field(default_factory=list)
-    """What can be ordered, for `previews`: to take it back, to go back to it."""
+    """The available undo and rollback actions, which can be sent to `previews`."""
     missing: list[Missing] = field(default_factory=list)
 
 
 def documents_of(archive: NodeArchive, name: str, memory: FileCache) -> Documents:
-    """A version that a node has kept, and the one before it, as they are. Raises Failure."""
+    """Load an archived configuration and its predecessor. Raises Failure."""
     found = find(kept(archive, memory), name, archive.node)
     before, after = (
         configuration(archive, file, memory).to_bytes().decode() if file is not None else ""
@@ -51,7 +51,7 @@ def documents_of(archive: NodeArchive, name: str, memory: FileCache) -> Document
 
 
 def for_others(found: Documents) -> Documents:
-    """The same without secrets: consoles do not tell them to each other."""
+    """Mask the secrets in both configurations before they are sent to another console."""
     if found.masked:
         return found
     hidden = changed_secrets(found.before.encode(), found.after.encode()) if found.before else []
@@ -62,7 +62,7 @@ def for_others(found: Documents) -> Documents:
 
 
 def changes_in(found: Documents, current: bytes, later: Sequence[Version], missing: Sequence[Missing]) -> Changes:
-    """All about a change, against the configuration that is in force. `current`: empty where nothing can be changed."""
+    """Return a version's diff and undo options. `current` is the active configuration, or empty if it is read-only."""
     version = found.version
     lines = _lines(found.before.encode(), found.after.encode()) if found.before else []
     in_the_way = clashes(found, current, later) if current else []
@@ -78,15 +78,18 @@ def changes_in(found: Documents, current: bytes, later: Sequence[Version], missi
 
 
 def compared(told: Changes, found: Documents, other: str, document: bytes, *, masked: bool) -> Changes:
-    """The same with what differs from the version to another document. `masked`: that has no secrets."""
+    """Replace the diff in `told` with a comparison against `document`.
+
+    `masked` says whether that document's secrets are masked.
+    """
     before, after = found.after.encode(), document
-    if found.masked or masked:  # what only one of them has masked does not differ
+    if found.masked or masked:  # Mask both sides, so that masking is not shown as a change.
         before, after = (to_line(without_secrets(parse_xml(each))).encode() for each in (before, after))
     return replace(told, lines=_lines(before, after), compared_with=other)
 
 
 def _lines(before: bytes, after: bytes) -> list[str]:
-    """The objects that differ, whole, with what went and what came. Raises Failure."""
+    """Return a diff that shows each changed object in full. Raises Failure."""
     objects: list[list[str]] = []
     for line in configuration_differences(before, after, ("", ""), _WHOLE)[3:]:
         if not objects or not line[1:2].isspace():

@@ -1,4 +1,4 @@
-"""A decision of the past, read again: what was to be done, and everything that led to it."""
+"""Replays a saved scheduler input to show a past transition's actions and causes."""
 
 from __future__ import annotations
 
@@ -23,49 +23,49 @@ from manage.history.timeline import Happening, Kind
 from manage.simulation.plans import plan
 
 _AROUND_S = 30
-"""So far from its input the log's account of a decision is looked for."""
+"""How far before and after a scheduler input the log is searched for its transition."""
 CAUSES: tuple[Kind, ...] = ("change", "failure", "fencing", "node")
 LED_S_MAX, LED_MAX = 600, 8
-"""So far back causes are looked for, and so many are told."""
+"""The maximum age and number of events listed as possible causes."""
 _KIND = re.compile(r"pe-(?:input|warn|error)-")
 
 
 class Planned(Struct, frozen=True):
-    """One thing that was to be done."""
+    """One planned action of a transition."""
 
     text: str
     resource: str = ""
-    """Empty: it is about a node."""
+    """The affected resource. Empty for a node action."""
 
 
 class Decision(Struct, frozen=True):
-    """What was decided, and what came of it. Times in seconds since the epoch."""
+    """A past transition with its planned actions, causes and outcome. Times are in seconds since the epoch."""
 
     id: str
-    """NODE:NAME of the kept input."""
+    """The saved scheduler input, as NODE:NAME."""
     node: str
-    """The DC of that time."""
+    """The DC at the time."""
     at: int
     plans: list[Planned]
     happening: Happening | None
-    """What the log says of it; null: nothing."""
+    """The transition's log event, or null if there is none."""
     led_to_it: list[Happening]
-    """What had happened since the decision before, in its order: mostly the cause."""
+    """The events since the previous transition, oldest first. They usually include the cause."""
     changed: list[str]
-    """What had been changed in the configuration since the decision before."""
+    """The configuration changes since the previous transition."""
     version: str
-    """Of the configuration that it went by."""
+    """The configuration version that the scheduler used."""
     before: str
-    """The decision before and the one after it, where they are kept."""
+    """The ID of the previous transition, if its input was saved."""
     after: str
     resources: list[str]
-    """What can be asked for."""
+    """The resources whose placement can be explained."""
     nodes: list[str]
     missing: list[Missing]
 
 
 def input_of(archive: NodeArchive, name: str) -> KeptFile:
-    """The kept input that is meant by its name or number. Raises Failure."""
+    """Find a saved scheduler input by name or number. Raises Failure."""
     named = [file for file in archive.inputs if plain_name(file.name) == name]
     numbered = [file for file in archive.inputs if _KIND.sub("", plain_name(file.name)) == name]
     if found := named or numbered:
@@ -75,7 +75,7 @@ def input_of(archive: NodeArchive, name: str) -> KeptFile:
 
 
 def decision_of(archive: NodeArchive, name: str, memory: FileCache) -> Decision:
-    """All about one. Raises Failure."""
+    """Return the details of a past transition. Raises Failure."""
     file = input_of(archive, name)
     place = archive.inputs.index(file)
     older = archive.inputs[place + 1] if place + 1 < len(archive.inputs) else None
@@ -105,11 +105,11 @@ def decision_of(archive: NodeArchive, name: str, memory: FileCache) -> Decision:
 
 
 def _led_to(archive: NodeArchive, before: KeptFile | None, until: float, memory: FileCache) -> list[Happening]:
-    """The last things that somebody did, or that failed, between two decisions."""
+    """Return the latest changes and failures between two transitions."""
     since = max(before.changed_at if before is not None else 0, until - LED_S_MAX)
     wanted = TimelineFilter(since, until + 0.001, CAUSES)
     found = together([story_of(archive, wanted, memory)], wanted).happenings
-    if before is not None:  # it went by some of these changes itself
+    if before is not None:  # Exclude changes that the previous transition already handled.
         known = number_of(head_of(read_document(before, HEAD_BYTES)).version)
         found = [one for one in found if not one.version or number_of(one.version) > known]
     return found[:LED_MAX][::-1]
@@ -120,7 +120,10 @@ def _id(archive: NodeArchive, file: KeptFile) -> str:
 
 
 def _changed(before: KeptFile | None, now: KeptFile) -> list[str]:
-    """Nothing where the one before is not kept, or can't be read."""
+    """Describe the configuration changes between two scheduler inputs.
+
+    Return an empty list if either is unavailable.
+    """
     if before is None:
         return []
     try:

@@ -1,4 +1,4 @@
-"""What the logs of all nodes say word by word."""
+"""Reads and merges the raw log entries of all nodes."""
 
 from __future__ import annotations
 
@@ -15,28 +15,28 @@ LINES_MAX = 1000
 
 
 class Line(Struct, frozen=True):
-    """One entry of a log, with the lines that belong to it. `at` in seconds since the epoch."""
+    """A log entry with its continuation lines. `at` is in seconds since the epoch."""
 
     at: float
     node: str
     level: str
     text: str
-    """All of it as it was written; only secrets are masked."""
+    """The original text, with secrets masked."""
 
 
 class Lines(Struct, frozen=True):
-    """The lines of a time frame, in their order."""
+    """The log entries in a time range, oldest first."""
 
     lines: list[Line]
     since: float
-    """From when on none is missing but for the nodes below `missing`."""
+    """The time from which the list is complete, except for the nodes in `missing`."""
     more: bool
-    """Whether there are more between what was asked for and `since`."""
+    """Whether the requested range has more entries before `since`."""
     missing: list[Missing]
 
 
 def lines_of(archive: NodeArchive, since: float, until: float, *, everything: bool = False) -> Lines:
-    """Those of one node; without `everything` what only developers look for is left out. Raises Failure."""
+    """Return one node's log entries. Diagnostic entries are included only with `everything`. Raises Failure."""
     window, missing = written(archive, since, until, everything=everything)
     chosen = [entry for entry in window.entries if everything or not entry.event or is_notable(entry)]
     masking = Masking()
@@ -46,7 +46,7 @@ def lines_of(archive: NodeArchive, since: float, until: float, *, everything: bo
 
 
 def all_lines(parts: Sequence[Lines], since: float, missing: Iterable[Missing] = ()) -> Lines:
-    """Those of several nodes by time, the last LINES_MAX."""
+    """Merge the log entries of several nodes by time, and keep the last LINES_MAX."""
     begin = max([since, *(part.since for part in parts if part.more)])
     lines = sorted((line for part in parts for line in part.lines if line.at >= begin), key=lambda line: line.at)
     more = any(part.more for part in parts) or len(lines) > LINES_MAX

@@ -1,4 +1,4 @@
-"""The files of one node that tell of its past, wherever they are."""
+"""Access to a node's history files, either in a report or through the privileged process."""
 
 from __future__ import annotations
 
@@ -28,41 +28,40 @@ from manage.history.source import VERSIONS, HistorySource, NodeLogs
 from pengine.local_zone import zone_here
 
 Read = Callable[[str, str], Awaitable[int]]
-"""See `console.web.request_context`."""
+"""A function that opens a root-only file by kind and name, and returns its descriptor."""
 OPENED_S = 10.0
-"""So long a file may take to be opened."""
+"""The timeout for opening a file."""
 _NUMBER = re.compile(r"(\d+)(?:\.[a-z]\w*)*$")
 
 
 class NodeArchive(Struct, frozen=True):
-    """What one node has kept, the newest first."""
+    """The history files of one node. Each list is sorted newest first."""
 
     node: str
     zone: tzinfo
-    """In which its logs mean their times."""
+    """The time zone of the log timestamps."""
     logs: list[KeptFile]
     inputs: list[KeptFile]
-    """What the policy engine decided about."""
+    """The saved scheduler inputs."""
     versions: list[KeptFile]
-    """Documents by which the configuration can be followed."""
+    """The CIB files from which the configuration history is derived."""
     masked: bool
-    """Secrets were taken out of all of it."""
+    """Whether secrets are masked in all files."""
     console: tuple[KeptFile, ...] = ()
-    """What its console wrote: orders, and who was refused."""
+    """The console's journal, which records actions and rejected logins."""
 
 
 class Missing(Struct, frozen=True):
-    """A node whose part is not there, or not all of it."""
+    """A node whose history is unavailable or incomplete."""
 
     node: str
     why: str
-    """A clause."""
     until: float | None = None
-    """Only what was before is missing; null: all of it. In seconds since the epoch."""
+    """The time before which data is missing, in seconds since the epoch. Null if all data is missing."""
 
 
 class _Listed(Struct):
-    """A file as the privileged process tells of it."""
+    """A directory entry returned by the privileged process."""
 
     name: str
     size: int
@@ -70,12 +69,12 @@ class _Listed(Struct):
 
 
 def shelves_of(source: HistorySource) -> list[NodeArchive]:
-    """Those of a report. Raises Failure."""
+    """Return the history files of each node in a report. Raises Failure."""
     return [_of_report(node) for node in source.nodes]
 
 
 def end_of(shelves: Iterable[NodeArchive]) -> float:
-    """The last moment that the logs of a report know of; 0: they know of none."""
+    """Return the latest timestamp in a report's logs, or 0 if there is none."""
     found = 0.0
     for archive in shelves:
         for file in archive.logs[:1]:
@@ -93,17 +92,17 @@ def _of_report(node: NodeLogs) -> NodeArchive:
     except OSError as error:
         raise Failure(exit_codes.NO_INPUT, f"cannot read {error.filename}: {error.strerror}") from None
     inputs = _by_age(_dated(each) for each in inputs if NAME_OF_INPUT.fullmatch(each.name))
-    # What was decided about tells of the configuration as well, where nothing else does.
+    # Without CIB archives, derive the configuration history from the scheduler inputs.
     versions = _by_number(archives) or [*newest, *inputs]
     return NodeArchive(node.name, node.zone, _by_age(logs), inputs, versions, masked=True)
 
 
 def _dated(file: KeptFile) -> KeptFile:
-    """Whoever copies a report may have given its files another time: a decision says itself when it was."""
+    """Date a scheduler input by its content, because copying a report can change file times."""
     try:
         at = decided_at(read_document(file, HEAD_BYTES))
     except Failure:
-        return file  # it is damaged; whoever reads it is told
+        return file  # The damage is reported when the file is read.
     return file if at is None else replace(file, changed_at=float(at))
 
 
@@ -112,7 +111,7 @@ def _files(directory: Path) -> list[Path]:
 
 
 async def own_archive(node: str, read: Read) -> NodeArchive:
-    """That of this node, for whom the privileged process lets read it. Raises Failure."""
+    """Return this node's history files, if the privileged process allows the user to read them. Raises Failure."""
     logs, inputs, archives = [await _listed(read, kind) for kind in ("log", "input", "archive")]
     own = KeptFile("journal", 0, time.time(), _opener(read, "console", "journal"))
     return NodeArchive(node, zone_here(), _by_age(logs), _by_age(inputs), _by_number(archives), False, (own,))
@@ -125,7 +124,9 @@ async def _listed(read: Read, kind: str) -> list[KeptFile]:
 
 
 def _opener(read: Read, kind: str, name: str) -> Callable[[], IO[bytes]]:
-    """For the thread that reads, while the loop of whoever calls this talks with the privileged process."""
+    """Return a function that opens a file from a worker thread, using the current event loop to reach the privileged
+    process.
+    """
     loop = asyncio.get_running_loop()
 
     def opened() -> IO[bytes]:
@@ -143,7 +144,7 @@ def _by_age(files: Iterable[KeptFile]) -> list[KeptFile]:
 
 
 def _by_number(archives: Iterable[KeptFile]) -> list[KeptFile]:
-    """Versions of the configuration: their numbers have no end."""
+    """Sort CIB archives newest first by their sequence number, which never wraps."""
     return sorted(archives, key=lambda file: _number(file.name), reverse=True)
 
 

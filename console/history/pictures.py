@@ -1,4 +1,4 @@
-"""The cluster as it was when a decision was made: what the policy engine was given, read again."""
+"""Reconstructs past cluster states from saved scheduler inputs."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from manage.history.kept_inputs import decided_at
 
 READ_ONLY = "this is what was"
 PLANS_MAX = 4
-"""So many are named in one line; the page of the decision has all."""
+"""The maximum number of actions in a timeline entry. The transition's page lists all of them."""
 
 
 def picture_of(archive: NodeArchive, file: KeptFile, memory: FileCache) -> Picture:
-    """Everything as it was when it was decided. Raises Failure."""
+    """Return the cluster snapshot for a saved scheduler input. Raises Failure."""
     return memory.large(("picture", stamp(archive.node, file)), lambda: _picture(archive, file))
 
 
@@ -42,7 +42,7 @@ def _picture(archive: NodeArchive, file: KeptFile) -> Picture:
 
 
 def words_of(archive: NodeArchive, file: KeptFile, memory: FileCache) -> str:
-    """What was to be done, for a time line; empty where that can't be found out."""
+    """Summarise the planned actions of a scheduler input, or return "" if it cannot be read."""
 
     def find_out() -> str:
         try:

@@ -1,4 +1,4 @@
-"""A report to download: what a visitor may read of a time, in the form of `crm report`, without secrets."""
+"""Builds a downloadable report for a time range in the format of `crm report`, with secrets masked."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from manage.history.source import INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, zone_n
 from manage.report.masking import Masking
 
 LOG_BYTES_MAX = 8 << 20
-"""Of one node the newest part of the time."""
+"""The log size limit per node. The newest entries are kept."""
 DOCUMENTS_BYTES_MAX = 8 << 20
-"""Of one kind and node the newest ones."""
+"""The size limit per node and type of CIB file. The newest files are kept."""
 MISSING = "missing.txt"
 
 
 class ReportPart(Struct, frozen=True):
-    """The directory of one node as a packed tar file, and what it lacks."""
+    """One node's report directory as a compressed tar file, with a list of missing data."""
 
     node: str
     content: bytes
@@ -35,7 +35,7 @@ class ReportPart(Struct, frozen=True):
 
 
 def part_of(archive: NodeArchive, since: float, until: float, current: bytes = b"") -> ReportPart:
-    """What a node has kept of a time. `current`: the document that it has now, if any. Raises Failure."""
+    """Pack one node's history for a time range. `current` is its active CIB, if available. Raises Failure."""
     masking = Masking()
     window, missing = written(archive, since, until, most=LOG_BYTES_MAX)
     if window.since > since:
@@ -45,7 +45,7 @@ def part_of(archive: NodeArchive, since: float, until: float, current: bytes = b
     if current:
         files.append(("cib.xml", masking.document(current), until))
     files += _documents(INPUTS, archive.inputs, since, until)
-    # Each version is compared with the one before it, so that the last one from before belongs to it.
+    # Include the last earlier version as the base for the first diff.
     older = next((file.changed_at for file in archive.versions if file.changed_at < since), since)
     files += _documents(VERSIONS, [] if archive.masked else archive.versions, older, until)
     return ReportPart(archive.node, _packed((f"{archive.node}/{name}", data, at) for name, data, at in files), missing)
@@ -54,7 +54,7 @@ def part_of(archive: NodeArchive, since: float, until: float, current: bytes = b
 def _documents(
     directory: str, files: Sequence[KeptFile], since: float, until: float
 ) -> Iterator[tuple[str, bytes, float]]:
-    """Documents of that time, the newest first, as many as there is room for."""
+    """Yield the masked CIB files in a time range, newest first, up to the size limit."""
     size, masking = 0, Masking()
     for file in files:
         if not since <= file.changed_at <= until:
@@ -62,7 +62,7 @@ def _documents(
         try:
             data = packed(masking.document(read_document(file)), file.name)
         except Failure:
-            continue  # it is damaged, or was written over at this moment
+            continue  # The file is damaged or has just been overwritten.
         size += len(data)
         if size > DOCUMENTS_BYTES_MAX:
             return
@@ -70,7 +70,7 @@ def _documents(
 
 
 def whole(parts: Sequence[ReportPart], missing: Iterable[Missing], name: str, at: float) -> bytes:
-    """The parts of all nodes in one packed directory of this name. Raises Failure."""
+    """Combine all nodes' parts into one archive with the top-level directory `name`. Raises Failure."""
     lacking = [*missing, *(one for part in parts for one in part.missing)]
     told = "".join(f"{one.node}: {one.why}\n" for one in lacking)
     notes = [(f"{name}/{MISSING}", told.encode(), at)] if told else []
@@ -78,7 +78,7 @@ def whole(parts: Sequence[ReportPart], missing: Iterable[Missing], name: str, at
 
 
 def _files(part: ReportPart) -> Iterator[tuple[str, bytes, float]]:
-    """What another node sent; only what is in a directory of its own name."""
+    """Yield the files in a node's part, ignoring any outside that node's directory."""
     try:
         with tarfile.open(fileobj=io.BytesIO(part.content)) as archive:
             for member in archive:

@@ -1,4 +1,4 @@
-"""What a node wrote in a time: its log, and what its console has in the journal, as one."""
+"""Merges a node's cluster log and console journal for a time range."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from manage.history.log_window import WINDOW_BYTES, Window, newest
 def written(
     archive: NodeArchive, since: float, until: float, *, most: int = WINDOW_BYTES, everything: bool = True
 ) -> tuple[Window, list[Missing]]:
-    """The entries by time, and what can't be read. Raises Failure where that is the log."""
+    """Return a node's log entries in time order, and any missing data.
+
+    Raise Failure if the cluster log is unreadable.
+    """
     try:
         window = newest(archive.logs, archive.node, since, until, archive.zone, most=most, everything=everything)
     except OSError as error:
@@ -26,5 +29,5 @@ def written(
     try:
         own = newest(archive.console, archive.node, window.since, until, archive.zone, most=most, everything=everything)
     except (Failure, OSError):
-        return window, missing  # without systemd nobody keeps it; what was changed is in the log as well
+        return window, missing  # There is no journal without systemd. The cluster log also records changes.
     return replace(window, entries=[*merge(window.entries, own.entries, key=lambda entry: entry.at)]), missing

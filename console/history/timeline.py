@@ -1,4 +1,4 @@
-"""What happened: logs and versions of all nodes as one time line."""
+"""Merges the logs and configuration versions of all nodes into one timeline."""
 
 from __future__ import annotations
 
@@ -23,29 +23,31 @@ from manage.history.timeline import Happening, Kind, joined
 from manage.report.masking import Masking
 
 AFTER_S = 600.0
-"""So long after the time frame the end of a transition that began in it is looked for."""
+"""How far past the time range the log is searched for the end of a transition."""
 PART = 2000
-"""So many things one node tells for one page."""
+"""The maximum number of events that one node returns."""
 PAGE = 200
-"""So many things are told at once."""
+"""The number of events per page."""
 READ_AGAIN_MAX, READ_AGAIN_BYTES = 30, 64 << 10
-"""Of decisions that no log tells of so many are read again, and none that is larger, packed."""
+"""The maximum number and compressed size of scheduler inputs that are replayed because the log does not
+mention them.
+"""
 SAME_DEED_S = 2.0
-"""A log that does not name the version means one that was written so close to it."""
+"""The time tolerance for matching a logged change that has no version number to an archived version."""
 
 
 class TimelineFilter(Struct, frozen=True):
-    """What somebody asks for. Times in seconds since the epoch, `until` not included."""
+    """A timeline query. Times are in seconds since the epoch, and `until` is exclusive."""
 
     since: float
     until: float
     kinds: tuple[Kind, ...] = ()
-    """Empty: all."""
+    """The event types to include. Empty selects all."""
     text: str = ""
-    """Only what has this in it: a resource, a node, a user, a word."""
+    """A search string, such as a resource, node or user name."""
 
     def fits(self, one: Happening) -> bool:
-        """Whether it is asked for."""
+        """Return whether an event matches the type and text filters."""
         if self.kinds and one.kind not in self.kinds:
             return False
         told = (one.text, one.user, one.program, one.version, one.outcome, *one.resources, *one.nodes)
@@ -53,20 +55,20 @@ class TimelineFilter(Struct, frozen=True):
 
 
 class Story(Struct, frozen=True):
-    """What happened, the newest first."""
+    """A timeline of cluster events, newest first."""
 
     happenings: list[Happening]
     versions: list[Version] = field(default_factory=list)
-    """Of that time, as far as no happening names them."""
+    """Configuration versions in the time range that have not been merged into the events."""
     since: float = 0.0
-    """From when on nothing is missing of what the nodes below `missing` do not lack."""
+    """The time from which the timeline is complete, except for the nodes in `missing`."""
     more: bool = False
-    """Whether there may be more between what was asked for and `since`."""
+    """Whether the requested range may have more events before `since`."""
     missing: list[Missing] = field(default_factory=list)
 
 
 def story_of(archive: NodeArchive, wanted: TimelineFilter, memory: FileCache) -> Story:
-    """The part of one node, not yet brought together with others. Raises Failure."""
+    """Return the timeline of a single node. Raises Failure."""
     window, missing = written(archive, wanted.since, wanted.until, everything=False)
     happenings = tell(archive.node, window.entries, lambda: _after(archive, wanted.until))
     happenings += _without_log(archive, window, wanted.until, memory)
@@ -85,13 +87,13 @@ def story_of(archive: NodeArchive, wanted: TimelineFilter, memory: FileCache) ->
 
 
 def _after(archive: NodeArchive, until: float) -> Iterator[LogEntry]:
-    """What comes behind the time frame, as far as it can be read."""
+    """Yield the readable log entries that follow the time range."""
     with suppress(OSError, Failure):
         yield from following(archive.logs, archive.node, until, until + AFTER_S, archive.zone)
 
 
 def _without_log(archive: NodeArchive, window: Window, until: float, memory: FileCache) -> Iterator[Happening]:
-    """Decisions that only their kept input tells of."""
+    """Yield events for saved scheduler inputs that the log does not mention."""
     told = {plain_name(entry.fields.get("file", "")) for entry in window.entries if entry.event == "pengine.input"}
     left = READ_AGAIN_MAX
     for file in takewhile(lambda file: file.changed_at >= window.since, archive.inputs):
@@ -114,21 +116,24 @@ def _gaps(archive: NodeArchive, wanted: TimelineFilter, window: Window) -> list[
 
 
 def together(parts: Sequence[Story], wanted: TimelineFilter, missing: Iterable[Missing] = ()) -> Story:
-    """The parts of several nodes as one: the newest PAGE things."""
+    """Merge the timelines of several nodes and return the newest page."""
     since = max([wanted.since, *(part.since for part in parts if part.more)])
     told = joined(part.happenings for part in parts)
     told = _with_versions(told, all_versions(part.versions for part in parts))
     told = sorted((one for one in told if since <= one.at < wanted.until and wanted.fits(one)), key=lambda one: -one.at)
     more = any(part.more for part in parts)
     if len(told) > PAGE:
-        # What happened at the same moment stays together: the next page begins before it.
+        # Keep simultaneous events on one page, because the next page ends before their timestamp.
         since, more = told[PAGE - 1].at, True
         told = [one for one in told if one.at >= since]
     return Story(told, [], since, more, [*missing, *(each for part in parts for each in part.missing)])
 
 
 def _with_versions(told: list[Happening], versions: list[Version]) -> list[Happening]:
-    """Changes as their versions tell them: what was changed is in the documents, who did it often in the log alone."""
+    """Merge archived versions into the logged changes.
+
+    Archives show what changed, but often only the log names the user.
+    """
     places = {one.version: place for place, one in enumerate(told) if one.version}
     found = list(told)
     for version in reversed(versions):
@@ -139,7 +144,7 @@ def _with_versions(told: list[Happening], versions: list[Version]) -> list[Happe
             found.append(_of_version(version))
         else:
             one = found[place]
-            # The log has a change once it was answered, when its consequences had begun already.
+            # A change is logged when it is acknowledged, which can be after its first effects.
             at = min(one.at, version.at) if version.at > one.at - SAME_DEED_S else one.at
             text = one.text if version.skipped or not version.changed else version.title
             found[place] = replace(one, at=at, text=text, version=version.version)
@@ -147,7 +152,7 @@ def _with_versions(told: list[Happening], versions: list[Version]) -> list[Happe
 
 
 def _is_deed(one: Happening, version: Version) -> bool:
-    """Whether the log means this version without naming it."""
+    """Return whether a logged change without a version number corresponds to this version."""
     return (
         one.kind == "change" and not one.version and not one.level and one.program == version.program
         and version.at - SAME_DEED_S <= one.at <= version.at + SAME_DEED_S

@@ -1,4 +1,4 @@
-"""The orders that take back one change of the configuration, or go back to a version with all that came later."""
+"""Actions that undo one configuration change or roll back to an earlier version."""
 
 from __future__ import annotations
 
@@ -21,35 +21,35 @@ from manage.ground.failure import Failure
 from manage.language.secret_values import MASK
 
 TAKE_BACK, GO_BACK = "version.take-back", "version.go-back"
-"""Actions whose name is that of a version."""
+"""The undo and rollback actions. Their target is a version number."""
 KEPT_MAX, KEPT_CHARACTERS_MAX = 50, 32 << 20
-"""So many versions are kept for orders, and no more than that; whoever is later asks for his again."""
+"""Limits on the versions cached for undo. A user must open an evicted version again."""
 NAMED_MAX = 20
 
 
 class Documents(Struct, frozen=True):
-    """What a version came of, and what it is: both without a status, as XML."""
+    """A configuration version and its predecessor, as XML without the status section."""
 
     version: Version
     before: str
-    """Empty: nothing is kept of the time before."""
+    """The previous configuration. Empty if it was not archived."""
     after: str
     masked: bool = False
-    """They come from another node, which keeps its secrets."""
+    """Whether secrets are masked, as they are in data from another node."""
     hidden: list[str] = []
-    """Of these it has changed what is masked."""
+    """The objects in which this version changed a masked secret."""
 
 
 class InTheWay(Struct, frozen=True):
-    """An object that was changed again since, so that a change can't be taken back by itself."""
+    """An object that was modified again later, which prevents undoing an earlier change alone."""
 
     object: str
     by: list[Version]
-    """The later versions that name it, the newest first; empty: none does."""
+    """The later versions that mention the object, newest first."""
 
 
 def clashes(found: Documents, current: bytes, later: Sequence[Version]) -> list[InTheWay]:
-    """What keeps a change from being taken back. Raises Failure."""
+    """Return the conflicts that prevent undoing a change. Raises Failure."""
     if not found.before:
         return []
     before, after = _texts(found, current)
@@ -73,13 +73,13 @@ def _texts(found: Documents, current: bytes) -> tuple[bytes, bytes]:
 
 
 class Undoing:
-    """Makes orders for versions that their users have looked at; the desk asks it by them."""
+    """Provides undo and rollback actions for the versions that each user has recently viewed."""
 
     def __init__(self) -> None:
         self._known: dict[tuple[str, str], tuple[Documents, tuple[Version, ...]]] = {}
 
     def keep(self, user: str, found: Documents, later: Sequence[Version]) -> None:
-        """Let a user give orders about a version. `later`: what was changed after it."""
+        """Cache a version so that the user can undo or restore it. `later` lists the subsequent versions."""
         self._known.pop((user, found.version.version), None)
         self._known[user, found.version.version] = found, tuple(later)
         while len(self._known) > KEPT_MAX or (len(self._known) > 1 and self._size() > KEPT_CHARACTERS_MAX):
@@ -89,7 +89,10 @@ class Undoing:
         return sum(len(found.before) + len(found.after) for found, _ in self._known.values())
 
     def kind(self, order: Order, user: str) -> OrderKind:
-        """See `OrderQueue`. Raises Failure where the user has not looked at that version lately."""
+        """Return the definition of an undo or rollback.
+
+        Raise Failure unless the user has recently viewed the version.
+        """
         known = self._known.get((user, order.name))
         if known is None:
             text = f"version '{order.name}' has to be looked at first: it is at /history/versions/{order.name}"

@@ -1,4 +1,4 @@
-"""Who changed what in the configuration: each version that a node has kept, against the one before it."""
+"""Builds the configuration history by comparing each archived version with its predecessor."""
 
 from __future__ import annotations
 
@@ -21,33 +21,33 @@ from manage.history.kept_file import KeptFile
 from manage.status.change_words import may_undo
 
 READ_BYTES_MAX = 8 << 20
-"""So much is compared at once, the newest versions first: what was found out is known from then on."""
+"""The amount of uncached data compared per request, starting with the newest versions."""
 NAMED_MAX = 5
-"""So many changes stand in a title."""
+"""The maximum number of changes named in a title."""
 
 
 class Version(Struct, frozen=True):
-    """A change of the configuration. `at` in seconds since the epoch."""
+    """A configuration version with its author and changes. `at` is in seconds since the epoch."""
 
     version: str
-    """What came of it, as admin_epoch.epoch."""
+    """The version number, as admin_epoch.epoch."""
     at: float
     changed: tuple[str, ...] = ()
-    """What it was about, in a few words each; empty: that is not known, or nothing that has a name."""
+    """Short descriptions of the changes. Empty if they are unknown or affect no named object."""
     followed: str = ""
-    """The version before it, as far as one is kept; empty: none is."""
+    """The previous archived version, if any."""
     user: str = ""
     program: str = ""
     node: str = ""
-    """Where that was done."""
+    """The node on which the change was made."""
     kept_by: tuple[str, ...] = ()
-    """The nodes that have it; the first one knows best what it changed."""
+    """The nodes that archived the version. The first has the closest predecessor."""
     unread: bool = False
-    """There was too much to be compared at once: what it changed is told when it is asked for again."""
+    """Whether the comparison was deferred to a later request because of the size limit."""
 
     @property
     def title(self) -> str:
-        """What it was about, as a sentence begins; names keep their letters."""
+        """Return a capitalised summary of the changes, preserving the case of IDs."""
         if not self.changed:
             return (
                 f"Version {self.version}" if self.unread
@@ -60,27 +60,27 @@ class Version(Struct, frozen=True):
 
     @property
     def skipped(self) -> bool:
-        """Whether others were made between it and the one that it is compared with."""
+        """Return whether versions are missing between this one and its archived predecessor."""
         return bool(self.followed) and number_of(self.version) != (
             number_of(self.followed)[0], number_of(self.followed)[1] + 1,
         )  # fmt: skip
 
 
 class Versions(Struct, frozen=True):
-    """All that are kept, the newest first."""
+    """All archived configuration versions, newest first."""
 
     versions: list[Version]
     missing: list[Missing]
 
 
 def number_of(version: str) -> tuple[int, int]:
-    """By which versions are ordered."""
+    """Return the sort key (admin_epoch, epoch) of a version string."""
     epochs = [int(part) if is_number(part) else 0 for part in version.split(".")]
     return epochs[0], epochs[1] if len(epochs) > 1 else 0
 
 
 def kept(archive: NodeArchive, memory: FileCache) -> list[KeptVersion]:
-    """The versions of one node with their files, the newest first. What can't be read is none. Raises Failure."""
+    """Return a node's archived versions, newest first, skipping unreadable files. Raises Failure."""
     heads = []
     for file in archive.versions:
         try:
@@ -94,7 +94,7 @@ def kept(archive: NodeArchive, memory: FileCache) -> list[KeptVersion]:
 def versions_of(
     archive: NodeArchive, memory: FileCache, since: float = 0, until: float = float("inf")
 ) -> list[Version]:
-    """Those of a node that were made in a time frame. Raises Failure."""
+    """Return a node's configuration versions in a time range. Raises Failure."""
     found, left = list[Version](), READ_BYTES_MAX
     for each in kept(archive, memory):
         if since <= each.at < until:
@@ -107,7 +107,7 @@ def versions_of(
 
 
 def told(archive: NodeArchive, one: KeptVersion, memory: FileCache, *, is_read: bool = True) -> Version:
-    """One version for people."""
+    """Describe an archived version. Its changes are computed only if `is_read` is true."""
     head, changed = one.head, _words(archive, one, memory) if is_read else ()
     return Version(
         head.version, one.at, changed, one.followed, head.user, head.client, head.origin, (archive.node,), not is_read
@@ -115,7 +115,7 @@ def told(archive: NodeArchive, one: KeptVersion, memory: FileCache, *, is_read: 
 
 
 def _name_of(archive: NodeArchive, one: KeptVersion) -> Hashable:
-    """By which it is remembered what a version changed."""
+    """Return the cache key for a version's list of changes."""
     return "words", stamp(archive.node, one.file), stamp(archive.node, one.before) if one.before is not None else None
 
 
@@ -128,18 +128,21 @@ def _words(archive: NodeArchive, one: KeptVersion, memory: FileCache) -> tuple[s
         try:
             return words_between(configuration(archive, before, memory), configuration(archive, one.file, memory))
         except (Failure, CibError):
-            return ()  # one of the two is damaged; the page of the version says so
+            return ()  # One file is damaged, which the version's page reports.
 
     return memory.of(_name_of(archive, one), compare)
 
 
 def configuration(archive: NodeArchive, file: KeptFile, memory: FileCache) -> Document:
-    """A kept document without its status, for reading. Raises Failure."""
+    """Load an archived CIB without its status. The result is cached and must not be modified. Raises Failure."""
     return memory.large(("configuration", stamp(archive.node, file)), lambda: configuration_in(file))
 
 
 def makers(deeds: Iterable[str], versions: Sequence[Version]) -> dict[str, Version]:
-    """For each deed the version that it is in force by, where that is certain. `versions`: the newest first."""
+    """Map each change in `deeds` to the version that introduced it, where that is certain.
+
+    `versions` is sorted newest first.
+    """
     found = {}
     for deed in deeds:
         telling = {deed, *may_undo(deed)}
@@ -150,10 +153,13 @@ def makers(deeds: Iterable[str], versions: Sequence[Version]) -> dict[str, Versi
 
 
 def all_versions(parts: Iterable[Iterable[Version]]) -> list[Version]:
-    """What several nodes have kept, the newest first. Who has the nearest one before it knows best what was changed."""
+    """Merge the versions of several nodes, newest first.
+
+    For each version, prefer the node with the closest predecessor.
+    """
     found: dict[tuple[str, ...], Version] = {}
     for one in (one for part in parts for one in part):
-        # Parts of a split cluster count alike, each for itself.
+        # Partitions can assign the same version number to different changes.
         key = one.version, one.node, one.program, one.user
         known = found.get(key)
         if known is None:
@@ -169,7 +175,7 @@ def _knows_more(one: Version, other: Version) -> bool:
 
 
 def covering(versions: Iterable[Version], name: str) -> Version:
-    """The version of this name; of one that is not kept by itself, the one that has its changes. Raises Failure."""
+    """Return the named version or, if it was not archived, the next one that includes its changes. Raises Failure."""
     known = list(versions)
     wanted = number_of(name)
     for one in reversed(known):
@@ -180,7 +186,7 @@ def covering(versions: Iterable[Version], name: str) -> Version:
 
 
 def find(versions: Iterable[KeptVersion], name: str, node: str) -> KeptVersion:
-    """The version that somebody names. Raises Failure."""
+    """Return the named version from a node's archive. Raises Failure."""
     known = list(versions)
     found = next((each for each in known if each.head.version == name), None)
     if found is None:
