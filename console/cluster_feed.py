@@ -181,13 +181,13 @@ class ClusterFeed:
     async def _answer(self, request: Callable[[int], ClientRequest]) -> _Answer:
         number = next(self._numbers)
         if self._connection is None:
-            return Failed(number, exit_codes.DISCONNECT, f"the cluster on {self._node} does not answer")
+            return Failed(number, exit_codes.DISCONNECT, f"the cluster on {self._node} is not responding")
         self._awaited[number] = self._loop.create_future()
         self._ask(request(number))
         try:
             return await asyncio.wait_for(self._awaited[number], LOST_S)
         except TimeoutError:
-            return Failed(number, exit_codes.TIMEOUT, f"it does not answer within {LOST_S:g} s")
+            return Failed(number, exit_codes.TIMEOUT, f"no response within {LOST_S:g} s")
         finally:
             del self._awaited[number]
 
@@ -257,9 +257,9 @@ class ClusterFeed:
                     if self._sent.waiting > WAITING_MAX:
                         await self._engine.run(self._sent.catch_up)
                     await self._tell()
-            raise Failure(exit_codes.DISCONNECT, "the cluster on this node has ended the connection")
+            raise Failure(exit_codes.DISCONNECT, "the controller on this node closed the connection")
         except MalformedClientMessage as error:
-            raise Failure(exit_codes.PROTOCOL, f"the cluster's answer can't be read: {error}") from None
+            raise Failure(exit_codes.PROTOCOL, f"cannot decode the controller's response: {error}") from None
         finally:
             for task in asking:
                 task.cancel()
@@ -412,11 +412,11 @@ class ClusterFeed:
         number, sent = self.number, self._sent
         self._loop.call_soon_threadsafe(self._looked.set)
         if sent.too_large:
-            text = f"the console may take too little memory on {self._node} to read this cluster ({sent.too_large})"
-            raise self._refusal(text, "'crm status' and 'crm cluster health' read it in a terminal.")
+            text = f"the console's memory limit on {self._node} is too low to load this cluster ({sent.too_large})"
+            raise self._refusal(text, "Run 'crm status' or 'crm cluster health' in a terminal instead.")
         if sent.takes_long or (self._outline is not None and sent.followed is None and not sent.waiting):
             self._loop.call_soon_threadsafe(self._read_soon)
-            raise self._refusal("this cluster is large: it is being read", "This page follows by itself.")
+            raise self._refusal("loading the CIB of this large cluster", "This page refreshes automatically.")
         is_other = sent.catch_up() or number != self._shown
         followed = sent.followed
         if followed is None:
@@ -446,7 +446,7 @@ class ClusterFeed:
         records, state = self._fencing.records if self._fencing is not None else (), self._state
         advice, topics = (state.advice, state.topics) if state is not None else ((), ())
         live = LiveParts(list(advice), fencing_views(records), topics=topics)
-        read_only = "" if state is None or state.quorate else "this part of the cluster has no quorum"
+        read_only = "" if state is None or state.quorate else "this partition has no quorum"
         return Reading(
             document,
             self.contact.node,
@@ -467,7 +467,7 @@ class ClusterFeed:
         told = [advice]
         if (state := self._state) is not None:
             quorum = "with" if state.quorate else "without"
-            told.append(f"There are {', '.join(state.members)}, {quorum} quorum; DC: {state.dc or 'none'}.")
+            told.append(f"Online: {', '.join(state.members)}, {quorum} quorum; DC: {state.dc or 'none'}.")
             told += state.advice
         return Failure(
             exit_codes.UNAVAILABLE, text, (*told, *(each.text for each in self.news.latest(int(time.time()))))

@@ -162,7 +162,7 @@ class ReportOrigin:
             return known
         found = [reading for node in self._source.nodes if (reading := self._of_node(node)) is not None]
         if not found:
-            raise Failure(exit_codes.NO_SUCH, f"{self._source.name} has no configuration of any node")
+            raise Failure(exit_codes.NO_SUCH, f"{self._source.name} contains no configuration from any node")
         return replace(max(found, key=lambda reading: (reading.document.version, reading.at)), source=self._source)
 
     def _of_node(self, node: NodeLogs) -> Reading | None:
@@ -185,7 +185,7 @@ def _reading(path: Path, name: str, zone: tzinfo, *, masked: bool = False) -> Re
         raise Failure(error.rc, error.text, error.details) from None
     except OSError as error:
         raise Failure(exit_codes.IO_ERROR, f"cannot read {path}: {error.strerror}") from None
-    read_only = "a report tells what was" if masked else ""
+    read_only = "reports are read-only" if masked else ""
     if not masked and not os.access(path, os.W_OK):
-        read_only = f"{path} may not be written"
+        read_only = f"{path} is not writable"
     return Reading(document, name, at, zone, masked, read_only=read_only)

@@ -47,8 +47,8 @@ from pengine.unpack import unpack
 
 NEWEST = 5
 """The number of recent operations on the Status page."""
-A_PART = "your access list shows you a part of the cluster: nothing is said of the rest"
-OUTLINED = "the configuration was not looked at: this cluster is large, and is read when another page is opened"
+A_PART = "your ACL hides part of the cluster, and that part was not checked"
+OUTLINED = "the configuration was not checked: for a cluster this large, it is loaded when you open another page"
 
 
 class Configured:
@@ -88,7 +88,7 @@ class Picture:
     def read_only(self) -> str:
         """Return the reason why changes are not possible, or "" if they are."""
         if self.contact is not None and self.contact.is_lost:
-            return f"the cluster on {self.contact.node} does not answer"
+            return f"the cluster on {self.contact.node} is not responding"
         return self.reading.read_only
 
     @property

@@ -29,18 +29,23 @@ class OrderGiver(Struct, frozen=True):
 
 def begun(job: Job, asker: OrderGiver) -> Note:
     """Return the audit record for the start of a job."""
-    return _note(job, asker, f"{_name(asker)} orders: {job.title}", "begun")
+    return _note(job, asker, f"{_name(asker)} requested: {job.title}", "begun")
 
 
 def ended(job: Job, asker: OrderGiver) -> Note:
     """Return the audit record for the end of a job. The values of the `outcome` field are a released format."""
     if job.state == DONE:
-        return _note(job, asker, f"done for {_name(asker)}: {job.title}", "done")
+        return _note(job, asker, f"Completed for {_name(asker)}: {job.title}", "done")
     outcome = "written, and did not come to it" if job.written else "not done"
     if not job.is_known:
         outcome = "not known"
     why = f": {job.told[-1]}" if job.told else ""
-    return _note(job, asker, f"{job.title}, ordered by {_name(asker)}: {outcome}{why}", outcome)
+    return _note(
+        job,
+        asker,
+        f"'{job.title}', requested by {_name(asker)}, {'failed' if job.is_known else 'has an unknown result'}{why}",
+        outcome,
+    )
 
 
 def to_the_journal(note: Note) -> None:

@@ -92,7 +92,7 @@ def carry_out(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Chang
         job.tell(str(error))
         job.is_known = job.written is None or getattr(error, "rc", 0) not in _UNHEARD
     except Exception as error:
-        job.tell(f"a fault of the console: {error!r}")
+        job.tell(f"internal error in the console: {error!r}")
         raise
     finally:
         job.ended = int(time.time())
@@ -170,11 +170,11 @@ def _judged(status: ClusterStatus, order: Order, name: str) -> tuple[bool, str]:
     views = find_views(status.resources, name)
     nodes = [node.name for view in views for node in view.running_on()]
     if order.action in _RUNS:
-        return bool(nodes), "does not run"
+        return bool(nodes), "is not running"
     if order.action in _RESTS:
         return not nodes, f"still runs on {', '.join(nodes)}"
     if order.action == "resource.promote":
-        return any(_is_promoted(view) for view in views), "is promoted nowhere"
+        return any(_is_promoted(view) for view in views), "is not promoted on any node"
     return order.node not in nodes, f"still runs on {order.node}"
 
 

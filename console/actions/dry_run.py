@@ -46,4 +46,4 @@ class MemoryBackend(Backend):
 
     def client(self) -> Client:
         """Raise BackendError, because a copy has no cluster connection."""
-        raise BackendError(exit_codes.DISCONNECT, "this can't be tried without the running cluster")
+        raise BackendError(exit_codes.DISCONNECT, "this action cannot be previewed without a running cluster")

@@ -19,7 +19,7 @@ JOBS_MAX = 100
 """The number of jobs to keep. Older jobs are dropped together with their undo data."""
 _TOLD_MAX = 200
 WORKING, DONE, FAILED = "working", "done", "failed"
-_INTERRUPTED = "the console was started anew meanwhile: what came of it is not known here"
+_INTERRUPTED = "the console restarted while the action was running, so the result is unknown"
 
 
 class Job(Struct):
@@ -89,9 +89,7 @@ class Jobs:
         """Return a copy of a job. Raise Failure if it is unknown or belongs to another user."""
         kept = self._kept.get(name)
         if kept is None or kept.job.user != user:
-            text = (
-                f"there is no order '{name}': the last {JOBS_MAX} are remembered. What was ordered before still holds"
-            )
+            text = f"there is no job '{name}': only the last {JOBS_MAX} are kept. Earlier actions remain in effect"
             raise Failure(exit_codes.NO_SUCH, text)
         # The job may still be running. Its state is written last and copied first, so a finished copy is complete.
         return replace(kept.job)
@@ -107,7 +105,7 @@ class Jobs:
         """Return the configuration change of a user's job. Raise Failure if there is nothing to undo."""
         job, kept = self.job(name, user), self._kept[name]
         if not kept.change:
-            raise Failure(exit_codes.NO_SUCH, f"'{job.title}' has changed nothing that can be taken back")
+            raise Failure(exit_codes.NO_SUCH, f"'{job.title}' made no change that can be undone")
         return msgspec.msgpack.decode(zlib.decompress(kept.change), type=Change)
 
     def save(self) -> None:

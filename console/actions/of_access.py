@@ -14,7 +14,7 @@ from manage.actions.editing import edit, set_property
 from manage.backend import Backend
 
 _COMMAND = "crm cluster remote role"
-_OFF = "Access lists are off: this begins to count when they are switched on. Until then everybody may do everything."
+_OFF = "ACLs are disabled, so all users have full access. This change takes effect when you enable ACLs."
 
 
 def _give(role: str, backend: Backend, order: Order, tell: Tell) -> None:
@@ -23,14 +23,14 @@ def _give(role: str, backend: Backend, order: Order, tell: Tell) -> None:
     edit(backend, lambda copy: give_role(copy, order.name, role))
     tell(f"{order.name} {WORDS[role]}.")
     if before not in (role, NOTHING):
-        tell(f"Before, by the lists: {order.name} {WORDS[before]}.")
+        tell(f"Previous permissions: {order.name} {WORDS[before]}.")
     _tell_whether_it_counts(backend, tell)
 
 
 def _take(backend: Backend, order: Order, tell: Tell) -> None:
     backend = WithoutStatus(backend)
     edit(backend, lambda copy: take_lists_away(copy, order.name))
-    tell(f"{order.name} {WORDS[NOTHING]}, unless a list of a group says more.")
+    tell(f"{order.name} has no access, unless a group ACL grants it.")
     _tell_whether_it_counts(backend, tell)
 
 
@@ -40,14 +40,14 @@ def _switch(value: str, backend: Backend, order: Order, tell: Tell) -> None:
     document = Document.from_bytes(backend.read())
     set_property(backend, "enable-acl", value)
     if value == "false":
-        tell("Everybody who may log in may then do everything, and have root run any agent on every node.")
+        tell("Every user who can log in will have full access, and can run any agent as root on every node.")
         return
     section = document.section("acls")
     names = [target.get("id") or "" for target in (() if section is None else section.iterchildren("acl_target"))]
     for name in names:
         tell(f"{name} {WORDS[role_of(document, Subject(name))]}.")
-    others = "Everybody else" if names else "No list names anybody: everybody"
-    tell(f"{others} may then do nothing, and that may be you. Root and hacluster may do everything, as before.")
+    others = "All other users" if names else "No user has an ACL. All users"
+    tell(f"{others} will lose all access, possibly including you. The users root and hacluster keep full access.")
 
 
 def _role_now(backend: Backend, user: str) -> str:
@@ -61,22 +61,22 @@ def _tell_whether_it_counts(backend: Backend, tell: Tell) -> None:
 
 KINDS = {
     "access.look": OrderKind(
-        "Look", "Let {} look, and no more", _COMMAND, partial(_give, LOOK), (LOOK,), leads_nowhere=True
+        "Look", "Give {} read-only access", _COMMAND, partial(_give, LOOK), (LOOK,), leads_nowhere=True
     ),
     "access.operate": OrderKind(
-        "Operate", "Let {} operate the cluster", _COMMAND, partial(_give, OPERATE), (OPERATE,), leads_nowhere=True
+        "Operate", "Give {} operator access", _COMMAND, partial(_give, OPERATE), (OPERATE,), leads_nowhere=True
     ),
     "access.all": OrderKind(
-        "Everything", "Let {} do everything", _COMMAND, partial(_give, ALL), (ALL,), leads_nowhere=True
+        "Everything", "Give {} full access", _COMMAND, partial(_give, ALL), (ALL,), leads_nowhere=True
     ),
-    "access.none": OrderKind("No list", "Take all lists from {}", _COMMAND, _take, ("none",), leads_nowhere=True),
+    "access.none": OrderKind("No access", "Remove all ACL roles from {}", _COMMAND, _take, ("none",), leads_nowhere=True),
     "cluster.access-lists": OrderKind(
-        "Switch access lists on", "Switch access lists on", "crm configure property enable-acl=true",
+        "Enable ACLs", "Enable ACLs", "crm configure property enable-acl=true",
         partial(_switch, "true"), leads_nowhere=True,
     ),
     "cluster.no-access-lists": OrderKind(
-        "Switch access lists off", "Switch access lists off", "crm configure property enable-acl=false",
+        "Disable ACLs", "Disable ACLs", "crm configure property enable-acl=false",
         partial(_switch, "false"), leads_nowhere=True,
-        damage="Whoever may log in, also only to look, may then change everything, and have root run any agent.",
+        damage="Every user, including read-only users, will be able to change anything and run any agent as root.",
     ),
 }  # fmt: skip

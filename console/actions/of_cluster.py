@@ -21,17 +21,17 @@ def _property(name: str, value: str, backend: Backend, order: Order, tell: Tell)
 
 
 def _test_fencing(backend: Backend, order: Order, tell: Tell) -> None:
-    found = ask_all_devices(backend, lambda member: tell(f"{member} asks its devices"))
+    found = ask_all_devices(backend, lambda member: tell(f"Testing the fence devices from {member}"))
     for member, answers in found.answers.items():
         for each in answers:
-            about = f" about {each.target}" if each.target else ""
-            tell(f"{each.device}, asked by {member}{about}: {'' if each.ok else 'FAILED: '}{each.text}")
+            about = f" for {each.target}" if each.target else ""
+            tell(f"{each.device}, tested from {member}{about}: {'' if each.ok else 'FAILED: '}{each.text}")
     for member, reason in found.unasked.items():
-        tell(f"{member} asked no device: {reason}")
+        tell(f"{member} could not test any device: {reason}")
     if not found.is_good:
-        reasons = (*found.consequences, *found.bad_answers) or ("not every node could ask",)
+        reasons = (*found.consequences, *found.bad_answers) or ("some nodes could not run the test",)
         raise ActionError(1, "fencing does not work as configured", reasons)
-    tell("every node could be fenced by all that is configured for it")
+    tell("All configured fence devices passed the test for every node")
 
 
 def _nothing(trial: MemoryBackend, order: Order, tell: Tell) -> None:
@@ -43,50 +43,50 @@ def _ticket(verb: str, backend: Backend, order: Order, tell: Tell) -> None:
     known = tickets(root)
     if order.name not in known:
         near = did_you_mean(order.name, list(known))
-        raise ActionError(exit_codes.NO_SUCH, f"this site knows no ticket '{order.name}'{near}")
+        raise ActionError(exit_codes.NO_SUCH, f"there is no ticket '{order.name}' at this site{near}")
     change_ticket(backend, root, order.name, {attribute: value}, [], force=True)
     if verb == "grant" and known[order.name].standby:
-        tell(f"{order.name} is in standby: what depends on it stays down until that ends")
+        tell(f"Ticket {order.name} is in standby. Resources that depend on it stay stopped until you activate it")
 
 
 KINDS = {
     "cluster.maintenance": OrderKind(
-        "Maintenance", "Maintenance of the cluster", "crm maintenance on",
+        "Maintenance", "Put the cluster in maintenance mode", "crm maintenance on",
         partial(_property, "maintenance-mode", "true"),
     ),
     "cluster.ready": OrderKind(
-        "End maintenance", "End the maintenance of the cluster", "crm maintenance off",
+        "End maintenance", "Take the cluster out of maintenance mode", "crm maintenance off",
         partial(_property, "maintenance-mode", "false"),
     ),
     "cluster.stop-all": OrderKind(
-        "Stop everything", "Stop all resources", "crm configure property stop-all-resources=true",
+        "Stop all resources", "Stop all resources", "crm configure property stop-all-resources=true",
         partial(_property, "stop-all-resources", "true"),
-        damage="Every service of the cluster is stopped, and stays down until somebody lets them start again.",
+        damage="All services in the cluster will stop, and stay down until you allow resources to start again.",
     ),
     "cluster.start-all": OrderKind(
-        "Start everything again", "Let all resources run again", "crm configure property stop-all-resources=false",
+        "Allow resources to start", "Allow all resources to start", "crm configure property stop-all-resources=false",
         partial(_property, "stop-all-resources", "false"),
     ),
     "cluster.fence-test": OrderKind(
-        "Test fencing", "Ask all fencing devices", "crm cluster fence-test", _test_fencing, is_live=True,
+        "Test fencing", "Test all fence devices", "crm cluster fence-test", _test_fencing, is_live=True,
         rehearsal=_nothing, leads_nowhere=True,
     ),
     "ticket.grant": OrderKind(
         "Grant", "Grant the ticket {}", "crm site ticket grant", partial(_ticket, "grant"), ("--force",),
         back="ticket.revoke",
-        damage="Nobody here can tell whether another site has {} already. If one has, both run what depends on it, and "
-        "its data is changed twice.",
+        damage="This cluster cannot check whether another site holds {}. If one does, both sites will run the "
+"dependent resources (split brain), which can corrupt data.",
     ),
     "ticket.revoke": OrderKind(
         "Revoke", "Revoke the ticket {}", "crm site ticket revoke", partial(_ticket, "revoke"), ("--force",),
         back="ticket.grant",
     ),
     "ticket.standby": OrderKind(
-        "Standby", "Standby of the ticket {}", "crm site ticket standby", partial(_ticket, "standby"),
+        "Standby", "Put the ticket {} in standby", "crm site ticket standby", partial(_ticket, "standby"),
         back="ticket.activate",
     ),
     "ticket.activate": OrderKind(
-        "End standby", "End the standby of the ticket {}", "crm site ticket activate", partial(_ticket, "activate"),
+        "Activate", "Activate the ticket {}", "crm site ticket activate", partial(_ticket, "activate"),
         back="ticket.standby",
     ),
 }  # fmt: skip

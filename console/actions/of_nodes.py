@@ -46,20 +46,20 @@ def _fence(backend: Backend, order: Order, tell: Tell) -> None:
 
 def _confirm_off(backend: Backend, order: Order, tell: Tell) -> None:
     _ask(lambda client: client.confirm_fenced(order.name), backend, order)
-    tell(f"{order.name} counts as off from now on")
+    tell(f"The cluster now treats {order.name} as powered off")
 
 
 def _switch_on(backend: Backend, order: Order, tell: Tell) -> None:
     _ask(lambda client: client.fence(order.name, "on"), backend, order)
-    tell(f"its device has switched {order.name} on: it joins when it has booted, if its cluster starts by itself")
+    tell(f"The fence device powered on {order.name}. The node will rejoin if its cluster services start at boot")
 
 
 def _rehearse_switching_on(trial: MemoryBackend, order: Order, tell: Tell) -> None:
     copy = read_copy(trial)
     node_element(copy, order.name)
     if node_is_online(copy.cib, order.name):
-        raise ActionError(1, f"the cluster hears {order.name}: it is on")
-    tell("Its fencing device is asked to switch it on. Services may go back to it once it has joined.")
+        raise ActionError(1, f"cannot power on {order.name}: it is already online")
+    tell("The fence device will power on the node. Resources may fail back to the node after it joins.")
 
 
 def _forget_fencing(backend: Backend, order: Order, tell: Tell) -> None:
@@ -82,7 +82,7 @@ def _rehearse_off(trial: MemoryBackend, order: Order, tell: Tell) -> None:
     copy = read_copy(trial)
     node_element(copy, order.name)
     if node_is_online(copy.cib, order.name):
-        raise ActionError(1, f"the cluster hears {order.name}: it is not off")
+        raise ActionError(1, f"cannot confirm {order.name} as down: it is still online. Power it off and retry")
     _put_down(trial, order.name)
 
 
@@ -100,30 +100,30 @@ def _rehearse_forgetting(trial: MemoryBackend, order: Order, tell: Tell) -> None
 FENCING_ACTIONS = ("node.fence", "node.confirm-off", "node.switch-on")
 """The actions that need write access to the whole status of their node."""
 KINDS = {
-    "node.standby": OrderKind("Standby", "Standby of {}", "crm node standby", partial(_attribute, "standby", "on")),
-    "node.online": OrderKind("End standby", "End the standby of {}", "crm node online", _online),
+    "node.standby": OrderKind("Standby", "Put {} in standby", "crm node standby", partial(_attribute, "standby", "on")),
+    "node.online": OrderKind("End standby", "Take {} out of standby", "crm node online", _online),
     "node.maintenance": OrderKind(
-        "Maintenance", "Maintenance of {}", "crm node maintenance", partial(_attribute, "maintenance", "on")
+        "Maintenance", "Put {} in maintenance mode", "crm node maintenance", partial(_attribute, "maintenance", "on")
     ),
     "node.ready": OrderKind(
-        "End maintenance", "End the maintenance of {}", "crm node ready", partial(_attribute, "maintenance", "off")
+        "End maintenance", "Take {} out of maintenance mode", "crm node ready", partial(_attribute, "maintenance", "off")
     ),
     "node.fence": OrderKind(
         "Fence", "Fence {}", "crm node fence", _fence, is_live=True, rehearsal=_rehearse_fence,
-        damage="{} is switched off or reset at once, without anything on it being stopped first.",
+        damage="{} will be powered off or reset immediately. Its resources will not be stopped first.",
     ),
     "node.confirm-off": OrderKind(
-        "It is off", "{} is off", "crm node clearstate", _confirm_off, is_live=True, rehearsal=_rehearse_off,
-        damage="Nobody checks your word. If {} still runs, two nodes write to the same disks, and their data is lost. "
-        "That it does not answer does not mean that it is off: look at the machine, or pull its power, before you say "
-        "so.",
+        "Confirm powered off", "Confirm that {} is powered off", "crm node clearstate", _confirm_off, is_live=True, rehearsal=_rehearse_off,
+        damage="The cluster cannot verify this confirmation. If {} is still running, two nodes can write to "
+"the same disks and corrupt data. An unreachable node may still be running. Check the machine "
+"or disconnect its power before you confirm.",
     ),
     "node.switch-on": OrderKind(
-        "Switch it on", "Switch {} on", "stonith_admin --unfence", _switch_on, is_live=True,
+        "Power on", "Power on {}", "stonith_admin --unfence", _switch_on, is_live=True,
         rehearsal=_rehearse_switching_on, leads_nowhere=True,
     ),
     "node.forget-fencing": OrderKind(
-        "Forget its fencing", "Forget the fencing of {}", "stonith_admin --cleanup -H", _forget_fencing, is_live=True,
+        "Clear fencing history", "Clear the fencing history of {}", "stonith_admin --cleanup -H", _forget_fencing, is_live=True,
         rehearsal=_rehearse_forgetting, leads_nowhere=True,
     ),
 }  # fmt: skip

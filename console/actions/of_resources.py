@@ -28,7 +28,7 @@ def _meta(attribute: str, value: str, backend: Backend, order: Order, tell: Tell
     for sentence in edit(WithoutStatus(backend), change):
         tell(sentence)
     for left in left_alone(backend, order.names) if attribute == "target-role" else ():
-        tell(f"{left.resource} is left alone: {left.text}")
+        tell(f"The cluster will not start or stop {left.resource}: {left.text}")
 
 
 def _promotion(backend: Backend, order: Order, tell: Tell, *, promoted: bool) -> None:
@@ -54,7 +54,10 @@ def _move(backend: Backend, order: Order, tell: Tell) -> None:
     where = f"on {', '.join(settled.nodes)}" if settled.nodes else "nowhere"
     if not settled.is_there:
         raise ActionError(1, f"{order.name} was not moved: it runs {where}; the constraint was removed")
-    tell(f"{order.name} runs {where}" + ("; a constraint stays, else it would go back" if settled.is_held else ""))
+    tell(
+        f"{order.name} runs {where}"
+        + ("; the location constraint was kept to prevent failback" if settled.is_held else "")
+    )
 
 
 def _ban(backend: Backend, order: Order, tell: Tell) -> None:
@@ -66,7 +69,7 @@ def _clear(backend: Backend, order: Order, tell: Tell) -> None:
         return clear(copy, find_resource(copy, order.name).get("id", ""))
 
     removed = edit(WithoutStatus(backend), change)
-    tell(f"{', '.join(removed)} removed" if removed else f"no constraint was left of a move of {order.name}")
+    tell(f"{', '.join(removed)} removed" if removed else f"{order.name} has no move or ban constraints")
 
 
 def _forget(backend: Backend, order: Order, tell: Tell) -> None:
@@ -81,7 +84,7 @@ def _refresh(backend: Backend, order: Order, tell: Tell) -> None:
         done = backend.client().cleanup(order.name, order.node, refresh=True, limit_ms=limit_ms)
     except ClientError as error:
         raise BackendError(error.rc, error.text, error.details) from error
-    tell(done.text or f"it is checked where {order.name} runs")
+    tell(done.text or f"Probing the current state of {order.name}")
 
 
 def _rehearse_refresh(trial: MemoryBackend, order: Order, tell: Tell) -> None:
@@ -109,33 +112,33 @@ KINDS = {
         "Restart", "Restart {}", "crm resource restart", _restart, takes_many=True, ends_itself=True
     ),
     "resource.move": OrderKind("Move", "Move {}", "crm resource move", _move, takes_node=True),
-    "resource.clear": OrderKind("End the move", "Let {} run anywhere again", "crm resource clear", _clear),
+    "resource.clear": OrderKind("Clear constraints", "Clear the move and ban constraints of {}", "crm resource clear", _clear),
     "resource.cleanup": OrderKind(
-        "Try again", "Try {} again", "crm resource cleanup", _forget, takes_node=True
+        "Clean up", "Clean up {}", "crm resource cleanup", _forget, takes_node=True
     ),
     "resource.promote": OrderKind("Promote", "Promote {}", "crm resource promote", partial(_promotion, promoted=True)),
     "resource.demote": OrderKind("Demote", "Demote {}", "crm resource demote", partial(_promotion, promoted=False)),
-    "resource.ban": OrderKind("Ban from a node", "Ban {} from its node", "crm resource ban", _ban, takes_node=True),
+    "resource.ban": OrderKind("Ban", "Ban {} from its node", "crm resource ban", _ban, takes_node=True),
     "resource.refresh": OrderKind(
-        "Check where it runs", "Check where {} runs", "crm resource refresh", _refresh, takes_node=True, is_live=True,
+        "Refresh", "Refresh {}", "crm resource refresh", _refresh, takes_node=True, is_live=True,
         rehearsal=_rehearse_refresh, leads_nowhere=True,
     ),
     "resource.manage": OrderKind(
-        "Manage again", "Manage {} again", "crm resource manage", partial(_meta, "is-managed", "true"), takes_many=True
+        "Manage", "Manage {}", "crm resource manage", partial(_meta, "is-managed", "true"), takes_many=True
     ),
     "resource.unmanage": OrderKind(
-        "Don't manage", "Don't manage {}", "crm resource unmanage", partial(_meta, "is-managed", "false"),
+        "Unmanage", "Unmanage {}", "crm resource unmanage", partial(_meta, "is-managed", "false"),
         takes_many=True,
     ),
     "resource.maintenance": OrderKind(
-        "Maintenance", "Maintenance of {}", "crm resource maintenance", partial(_meta, "maintenance", "true"), ("on",)
+        "Maintenance", "Put {} in maintenance mode", "crm resource maintenance", partial(_meta, "maintenance", "true"), ("on",)
     ),
     "resource.ready": OrderKind(
-        "End maintenance", "End the maintenance of {}", "crm resource maintenance",
+        "End maintenance", "Take {} out of maintenance mode", "crm resource maintenance",
         partial(_meta, "maintenance", "false"), ("off",),
     ),
     "resource.delete": OrderKind(
         "Delete", "Delete {}", "crm -F configure delete", _delete,
-        damage="{} is stopped wherever it runs, and its configuration is removed with all constraints that name it.",
+        damage="{} will be stopped on all nodes and deleted, together with all constraints that refer to it.",
     ),
 }  # fmt: skip

@@ -108,7 +108,7 @@ class OrderQueue:
         def work(backend: Backend, order: Order, tell: Tell) -> None:
             take_back(backend, change.before, change.after)
 
-        return OrderKind("Take back", f"Take back: {self.job(order.name, user).title}", "", work)
+        return OrderKind("Undo", f"Undo: {self.job(order.name, user).title}", "", work)
 
     def preview(self, picture: Picture, order: Order, user: str) -> Shown:
         """Return the preview and confirmation token for an action. Raise Failure if it cannot run."""
@@ -124,17 +124,17 @@ class OrderQueue:
 
         is_live = picture.reading.live is not None
         if picture.read_only:
-            raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, f"nothing can be changed: {picture.read_only}")
+            raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, f"changes are not possible: {picture.read_only}")
         kind = self.kind(order, user)
         if needs_cluster(kind) and not is_live:
-            text = f"{order.action} needs a running cluster, and there is none behind {picture.reading.name}"
+            text = f"{order.action} needs a running cluster, but {picture.reading.name} is a saved configuration"
             raise Failure(exit_codes.UNIMPLEMENTED, text)
         try:
             found = preview(picture, order, replace(kind, rehearsal=record))
         except LanguageError as error:
             raise Failure(exit_codes.DATA_ERROR, str(error)) from None
         if not is_live:
-            note = f"It is written into {picture.reading.name}: no running cluster is changed."
+            note = f"The change will be written to {picture.reading.name}. No running cluster is affected."
             found = replace(found, notes=(*found.notes, note))
         shown = Shown(found, self._signer.sign(user, found, int(time.time()), version_of(picture)))
         return Rehearsed(shown, tuple(writes) if is_live else ())
@@ -148,7 +148,9 @@ class OrderQueue:
         """Verify and decode the confirmation token `expect`. Raise Failure if it was not issued to this user."""
         agreement = self._signer.read(expect)
         if agreement is None or agreement.user != user:
-            raise Failure(exit_codes.USAGE, "this agreement was not made here: ask for the consequences again")
+            raise Failure(
+                exit_codes.USAGE, "the confirmation is not valid for this console and user: preview the action again"
+            )
         return agreement
 
     def begun(self, agreement: Confirmation) -> Job | None:

@@ -69,7 +69,7 @@ def title_of(order: Order, kind: OrderKind) -> str:
     """Return the display title of an action, including its targets."""
     title = kind.title.replace("{}", ", ".join(order.names))
     if order.action == "resource.ban" and order.node:
-        return f"Keep {order.name} from {order.node}"
+        return f"Ban {order.name} from {order.node}"
     preposition = "to" if order.action == "resource.move" else "on"
     return title + (f" {preposition} {order.node}" if order.node else "")
 

@@ -85,7 +85,7 @@ def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
         raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
     rehearse(kind, trial, order, notes.append)
     if order.action == "node.fence" and picture.is_whole and order.name in out_of_reach(reading.document):
-        notes.append(f"No device reaches {order.name}, as far as the configuration says: then it is not fenced.")
+        notes.append(f"No fence device is configured for {order.name}, so fencing is expected to fail.")
     known = replace(unseen(order, kind, name_of_cluster(picture)), is_unseen=False)
     known = replace(known, is_partial=reading.part is not None)
     if order.action == "node.switch-on":
@@ -94,11 +94,11 @@ def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
         return replace(known, notes=tuple(notes))
     again = _afterwards(picture, trial) if kind.ends_itself else []
     if kind.ends_itself and not again:
-        notes.append("Afterwards all of that is started again.")
+        notes.append("The stopped resources will then be started again.")
     if order.action == "resource.move" and reading.live is not None:
-        notes = ["The constraint that moves it is removed once it would stay there without."]
+        notes = ["The location constraint will be removed after the move, unless it is needed to prevent failback."]
     if order.action == "node.fence" and order.name == reading.name:
-        notes.append(f"{order.name} is the node that answers you: what comes of it is told by the others.")
+        notes.append(f"This console runs on {order.name}. Check the result in the console of another node.")
     after = Picture(replace(reading, document=trial.document, state=None))
     # Stopping or moving a fence device's resource does not interrupt a service.
     devices = {device.id for device in fencing_devices(reading.document)}

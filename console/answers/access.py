@@ -28,8 +28,8 @@ from manage.ground.failure import Failure
 
 UNKNOWN = "unknown"
 """The role shown when the viewer cannot read the ACLs."""
-_MAY_NOT_KNOW = "has lists that are not shown here"
-_NOT_LISTED = "may do everything, as no list holds for this user"
+_MAY_NOT_KNOW = "has ACLs that are not visible to you"
+_NOT_LISTED = "has full access, because ACLs do not apply to this user"
 
 
 # Permissions are determined by attempting each task as the user on a copy of the CIB.
@@ -98,17 +98,17 @@ def _all(document: Document, subject: Subject) -> Iterator[tuple[str, bool]]:
     def option(backend: Backend) -> None:
         set_property(backend, "cluster-name", "trial")
 
-    yield "look at everything", access.sees_all(document)
+    yield "read the whole CIB", access.sees_all(document)
     if resource:
         yield "start, stop and restart resources", may(role)
-        yield "forget failures", may_change_status(document, subject, "", resource)
+        yield "clean up failures", may_change_status(document, subject, "", resource)
     if resource and node:
         yield "move resources", may(ban)
     if node:
-        yield "put nodes into standby, and back", may(standby)
-        yield "fence nodes, and confirm that one is off", may_change_status(document, subject, node)
+        yield "put nodes in standby and bring them online", may(standby)
+        yield "fence nodes and confirm them as powered off", may_change_status(document, subject, node)
     yield "change the configuration", may(option)
-    yield "give others access", access.writes_lists
+    yield "manage ACLs", access.writes_lists
 
 
 # ---
@@ -195,7 +195,7 @@ def rights(picture: Picture, everybody: AccessScreen, name: str) -> UserRights:
     """Return a user's permissions. Raise Failure if the user is unknown or hidden from the viewer."""
     user = next((each for each in everybody.users if each.name == name), None)
     if user is None:
-        raise Failure(exit_codes.NO_SUCH, f"no user '{name}' is known here")
+        raise Failure(exit_codes.NO_SUCH, f"user '{name}' does not exist or is not visible to you")
     subject = Subject(name, user.groups)
     return UserRights(user, [] if user.role == UNKNOWN else deeds(picture.reading.document, subject))
 

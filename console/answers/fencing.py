@@ -177,12 +177,12 @@ def _since_last_success(status: ClusterStatus, node: str) -> Iterator[FencingVie
 def _attempt(record: FencingView) -> Attempt:
     by = f" by {record.device}" if record.device else ""
     by += f" on {record.executed_by}" if record.executed_by and record.device != MANUAL else ""
-    what = "switched on" if record.action == "on" else "fenced"
+    what = "powered on" if record.action == "on" else "fenced"
     if record.device == MANUAL:
-        text = f"somebody said that {record.target} is off"
+        text = f"{record.target} was manually confirmed as powered off"
     else:
         text = f"{record.target} {record.state.verb} {what}{by}"
-    wanted = record.why or (f"wanted by {record.client} on {record.origin}" if record.client != CLUSTER else "")
+    wanted = record.why or (f"requested by {record.client} on {record.origin}" if record.client != CLUSTER else "")
     at = record.when or record.asked
     return Attempt(record.target, at, record.state, text, "" if record.state.succeeded else record.reason, wanted)
 

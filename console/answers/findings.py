@@ -15,7 +15,7 @@ from manage.status.model import ClusterStatus
 from manage.status.not_running import listed
 from manage.status.service_findings import names_of
 
-ALL_WELL = "All is well"
+ALL_WELL = "Cluster is healthy"
 INCOMPLETE = "No problem was found, but some checks were not run"
 OFF, BUSY = "off", "busy"
 """Additional display levels: OFF for stopped on request or unknown, and BUSY for changing."""
@@ -84,7 +84,7 @@ def health(picture: Picture) -> Health:
 
 def _without_problems(troubles: list[Trouble], picture: Picture) -> str:
     if not picture.is_whole:
-        return "What you may see is well" if picture.reading.part is not None else "All services run"
+        return "No problems are visible to you" if picture.reading.part is not None else "All services are running"
     return INCOMPLETE if any(each.level == UNSEEN for each in troubles) else ALL_WELL
 
 
@@ -107,14 +107,14 @@ def _sentence(troubles: list[Trouble], status: ClusterStatus) -> str:
         more = f"; {len(away) - 1} more {'is' if len(away) == 2 else 'are'} down" if away[1:] else ""
         return f"{away[0].name} {away[0].text}{more}"
     if len(needing) > 1:
-        return f"{len(needing)} things need somebody now"
+        return f"{len(needing)} problems need attention"
     if wrong:
         return (needing or wrong)[0].text
     if unknown := [each for each in status.services if each.state == "unknown"]:
-        which = "all runs" if len(unknown) == len(status.services) else f"{listed([each.name for each in unknown])} run"
-        return f"It is not known whether {which}{'s' * (len(unknown) == 1 < len(status.services))}: {unknown[0].cause}"
+        which = "all services" if len(unknown) == len(status.services) else (listed([each.name for each in unknown]))
+        return f"The state of {which} is unknown: {unknown[0].cause}"
     if risks:
-        return f"Nothing is wrong now; {'one thing is' if risks == 1 else f'{risks} things are'} at risk"
+        return f"No critical problems, {risks} {'warning' if risks == 1 else 'warnings'}"
     return ""
 
 

@@ -38,14 +38,14 @@ def metrics(picture: Picture, disks: Disks | None = None) -> str:
     contact, drbd = picture.contact, _drbd_resources(disks)
     lines = [
         *_family("corosync_quorate", "Whether the cluster is quorate", [_flag(status.summary.coordinator.quorate)]),
-        *_family("pacemaker_nodes", "The nodes; one line for each state", _nodes(status)),
-        *_family("pacemaker_resources", "The resources; one line for each state", _resources(status)),
-        *_family("pacemaker_stonith_enabled", "Whether fencing is on", [_flag(status.summary.fencing_enabled)]),
+        *_family("pacemaker_nodes", "Node status; one sample for each state", _nodes(status)),
+        *_family("pacemaker_resources", "Resource status; one sample for each state", _resources(status)),
+        *_family("pacemaker_stonith_enabled", "Whether fencing is enabled", [_flag(status.summary.fencing_enabled)]),
         *_family("pacemaker_fail_count", "Failures by node and resource", _fail_counts(status)),
-        *_family("pacemaker_migration_threshold", "So many failures are too many", _thresholds(status)),
+        *_family("pacemaker_migration_threshold", "The migration threshold by node and resource", _thresholds(status)),
         *_family("pacemaker_location_constraints", "Scores of location constraints", _locations(document)),
         *_family("pacemaker_node_attributes", "Attributes of the nodes", _attributes(status)),
-        *_family("scrape_success", "Whether that part of the cluster answers", _answering(contact, disks, drbd)),
+        *_family("scrape_success", "Whether the collector succeeded", _answering(contact, disks, drbd)),
         *_services(picture.glance),
         *_health(picture),
     ]
@@ -57,10 +57,10 @@ def metrics(picture: Picture, disks: Disks | None = None) -> str:
         lines += _drbd(drbd or [], disks.split_brains)
     if written := parsedate(document.root.get("cib-last-written", "")):
         at = datetime(*written[:6], tzinfo=picture.reading.zone).timestamp()
-        text = "When the configuration was changed last"
+        text = "Time of the last configuration change"
         lines += _family("pacemaker_config_last_change", text, [({}, str(int(at)))], "counter")
     if contact is not None:
-        text = "When the controller of this node answered last"
+        text = "Time of the last response from this node's controller"
         lines += _family("pacekeeper_seen_timestamp_seconds", text, [({}, str(contact.seen))], prefix="")
     return "".join(f"{line}\n" for line in lines)
 
@@ -176,9 +176,11 @@ def _messaging(status: Status, ids: dict[str, str]) -> Iterator[str]:
         ({"ring_id": ring_id, "node_id": own_id, "number": str(n), "address": ring.address}, str(int(not ring.silent)))
         for n, ring in enumerate(found)
     ]
-    yield from _family("corosync_rings", "Whether all members are heard on a link", well)
+    yield from _family("corosync_rings", "Whether all members are reachable on a link", well)
     faulty = sum(bool(ring.silent) for ring in found)
-    yield from _family("corosync_ring_errors", "Links on which a member is not heard", [({}, str(faulty))])
+    yield from _family(
+        "corosync_ring_errors", "The number of links on which a member is unreachable", [({}, str(faulty))]
+    )
 
 
 def _services(status: ClusterStatus) -> Iterator[str]:
@@ -187,13 +189,13 @@ def _services(status: ClusterStatus) -> Iterator[str]:
         for each in status.services
         for state in STATES
     )
-    yield from _family("service_state", "The services; one line for each state", states, prefix="pacekeeper_")
+    yield from _family("service_state", "Service status; one sample for each state", states, prefix="pacekeeper_")
     wanted = (each for each in status.services if each.state not in ("off", "unknown"))
     served = (({"service": each.name}, str(int(each.is_served))) for each in wanted)
-    text = "Whether a service is served; no line where it is off on request, or nobody knows"
+    text = "Whether a service is available; absent if it is stopped on request or its state is unknown"
     yield from _family("service_served", text, served, prefix="pacekeeper_")
     parts = zip(("admin_epoch", "epoch", "num_updates"), status.summary.state.split("."), strict=False)
-    text = "The number of the state that all this is of"
+    text = "The CIB version on which these metrics are based"
     yield from _family("state", text, (({"part": part}, number) for part, number in parts), prefix="pacekeeper_")
 
 
@@ -242,14 +244,14 @@ def _locations(document: Document) -> Iterator[Sample]:
 
 def _sbd(disks: dict[str, dict[str, int]]) -> Iterator[str]:
     states = (({"device": disk, "status": "healthy" if found else "unhealthy"}, "1") for disk, found in disks.items())
-    yield from _family("sbd_devices", "The disks of sbd, and whether they can be read", states)
+    yield from _family("sbd_devices", "SBD devices and whether they are readable", states)
     timeouts = (
         ({"device": disk, "type": name}, str(found[name]))
         for disk, found in disks.items()
         for name in ("watchdog", "msgwait")
         if name in found
     )
-    yield from _family("sbd_timeouts", "The timeouts that stand on each disk, in seconds", timeouts)
+    yield from _family("sbd_timeouts", "The timeouts stored on each SBD device, in seconds", timeouts)
 
 
 class _Volume(msgspec.Struct, rename="kebab"):
@@ -296,14 +298,14 @@ _OF_VOLUMES = {
     "bm_writes": "Writes to the bitmap",
     "upper_pending": "Requests that DRBD has not answered yet",
     "lower_pending": "Requests that the disk has not answered yet",
-    "quorum": "Whether it has DRBD's quorum",
+    "quorum": "Whether the volume has DRBD quorum",
 }
 _OF_PEERS = {
-    "sync": ("percent_in_sync", "So many per cent are in step"),
+    "sync": ("percent_in_sync", "Percentage of the volume that is in sync"),
     "received": ("received", "KiB received"),
     "sent": ("sent", "KiB sent"),
     "pending": ("pending", "Requests that the peer has not answered yet"),
-    "unacked": ("unacked", "Requests of the peer that are not answered yet"),
+    "unacked": ("unacked", "Requests from the peer that are not yet acknowledged"),
 }
 
 
@@ -318,7 +320,7 @@ def _drbd_resources(disks: Disks | None) -> list[_Replicated] | None:
 def _drbd(resources: list[_Replicated], split_brains: tuple[str, ...]) -> Iterator[str]:
     volumes = [({"resource": r.name, "volume": str(each.volume)}, r, each) for r in resources for each in r.devices]
     states = (({**of, "role": r.role, "disk_state": each.disk_state.lower()}, "1") for of, r, each in volumes)
-    yield from _family("drbd_resources", "The volumes of DRBD's resources", states)
+    yield from _family("drbd_resources", "DRBD volumes with their role and disk state", states)
     for name, text in _OF_VOLUMES.items():
         yield from _family(f"drbd_{name}", text, ((of, str(int(getattr(each, name)))) for of, _, each in volumes))
     peers = [
@@ -331,9 +333,9 @@ def _drbd(resources: list[_Replicated], split_brains: tuple[str, ...]) -> Iterat
         ({**of, "peer_role": peer.role, "peer_disk_state": each.peer_disk_state.lower()}, "1")
         for of, peer, each in peers
     )
-    yield from _family("drbd_connections", "The volumes at DRBD's peers", states)
+    yield from _family("drbd_connections", "DRBD peer volumes with their role and disk state", states)
     for name, (field, text) in _OF_PEERS.items():
         yield from _family(f"drbd_connections_{name}", text, ((of, str(getattr(each, field))) for of, _, each in peers))
     split = (name.rpartition("-") for name in split_brains)
     found = (({"resource": resource, "volume": volume}, "1") for resource, _, volume in split if resource)
-    yield from _family("drbd_split_brain", "Split brains that DRBD's handler has noted", found)
+    yield from _family("drbd_split_brain", "Split brains recorded by the DRBD handler", found)

@@ -111,8 +111,10 @@ def _daemons(picture: Picture, view: NodeView) -> list[tuple[str, str]]:
     if state is None or view.kind != "cluster":
         return []
     is_member, has_controller = (state.get(name, "0") not in ("0", "false", "offline") for name in ("in_ccm", "crmd"))
-    controller = ("has joined" if state.get("join") == "member" else "is joining") if has_controller else "is not heard"
-    return [("heartbeat", "is a member" if is_member else "is not heard"), ("crmd", controller)]
+    controller = (
+        ("has joined" if state.get("join") == "member" else "is joining") if has_controller else ("is unreachable")
+    )
+    return [("heartbeat", "is a member" if is_member else "is unreachable"), ("crmd", controller)]
 
 
 def _node(status: ClusterStatus, view: NodeView) -> Node:

@@ -43,4 +43,4 @@ def offers(picture: Picture, order: Order) -> bool:
 def why_not_configured(picture: Picture) -> str:
     """Return the reason why the viewer cannot apply drafts, or "" if none is known."""
     is_operated = isinstance(picture, Operated)
-    return picture.read_only or ("your role lets you operate the cluster, and not configure it" * is_operated)
+    return picture.read_only or ("your operator role does not allow configuration changes" * is_operated)

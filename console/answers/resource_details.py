@@ -25,7 +25,7 @@ from manage.status.locating import find_views
 from manage.status.model import ResourceView
 from pengine.explain.values import Explanation, NodeScore, PartView
 
-_NOT_KNOWN = "Why it is so can't be told from the part of the cluster that you may see."
+_NOT_KNOWN = "The placement cannot be explained, because your ACL hides part of the cluster."
 
 
 class OnNode(Struct, frozen=True):

@@ -105,7 +105,7 @@ def _sorted(found: list[Row], by: str) -> list[Row]:
         "node": lambda row: (not row.nodes, row.where.lower()),
     }
     if by not in keys:
-        raise Failure(exit_codes.USAGE, f"resources can't be sorted by '{by}': expected name, state or node")
+        raise Failure(exit_codes.USAGE, f"resources cannot be sorted by '{by}': expected name, state or node")
     wholes: list[list[Row]] = []
     for row in found:
         if not row.depth:
@@ -279,9 +279,9 @@ def _notes(view: ResourceView) -> Iterator[str]:
     if view.orphaned:
         yield "no longer configured"
     if view.disabled and view.running_on():
-        yield "is to stop"
+        yield "stop requested"
     if view.lock_node:
-        yield f"kept for {view.lock_node}"
+        yield f"locked to {view.lock_node}"
     if view.kind == "clone" and not view.disabled:
         there = {node.name for node in view.running_on()}
         missing = sorted({node.name for node in view.possible_nodes} - there)

@@ -19,8 +19,8 @@ _LOOKS: dict[State, tuple[str, str]] = {
     "down": (WRONG, "down"),
     "waits": (WRONG, "waits"),
     "changing": (BUSY, "changing"),
-    "troubled": (RISK, "runs, with a fault"),
-    "unknown": (OFF, "not known"),
+    "troubled": (RISK, "degraded"),
+    "unknown": (OFF, "unknown"),
     "runs": (WELL, "runs"),
     "off": (OFF, "stopped"),
 }

@@ -76,7 +76,7 @@ class KnownAgents:
     def metadata(self, agent: str) -> bytes:
         """Return the metadata XML that was fetched from the cluster. Raise ClientError if there is none."""
         if not self._told.get(agent):
-            raise ClientError(exit_codes.NO_SUCH, f"nothing is known of {agent}")
+            raise ClientError(exit_codes.NO_SUCH, f"no metadata is available for {agent}")
         return self._told[agent]
 
 

@@ -70,7 +70,7 @@ def bring_back(drafts: Drafts, kept: BrowserCopy, user: str, now: Element) -> Dr
     except (Failure, LanguageError):
         before = now  # The original objects depend on something that was deleted.
     draft = Draft(user, now)
-    draft.become(before, wanted.cib, "brought back")
+    draft.become(before, wanted.cib, "restored from the browser")
     drafts.keep(draft)
     return draft
 

@@ -13,12 +13,19 @@ from manage.language.translation import write
 from manage.language.words import quote
 
 Constraint = Location | Colocation | Order
-_SCORE = Setting("score", "score", "INFINITY", "how much it counts", "INFINITY: always, -INFINITY: never.")
-_KIND = Setting("kind", "select", "Mandatory", "whether the order has to be kept", words=KINDS)
-_SYMMETRICAL = Setting("symmetrical", "boolean", "true", "stop them the other way round")
+_SCORE = Setting(
+    "score", "score", "INFINITY", "the strength of the constraint", "INFINITY means always, and -INFINITY means never."
+)
+_KIND = Setting("kind", "select", "Mandatory", "how strictly the order is enforced", words=KINDS)
+_SYMMETRICAL = Setting("symmetrical", "boolean", "true", "stop the resources in reverse order")
 
-_ABOUT_ORDER = "Each starts after the one before it. Those in ( ) may start together. db:promote names another action."
-_ABOUT_COLOCATION = "The first runs where the second does. Of more than two, each runs where the one before it does."
+_ABOUT_ORDER = (
+    "Resources start in the listed order. Those in parentheses can start in parallel. To order another "
+    "action, write it as in db:promote."
+)
+_ABOUT_COLOCATION = (
+    "With two resources, the first is placed with the second. With more, each is placed with the previous one."
+)
 
 
 def is_simple(thing: ConfigurationObject) -> bool:

@@ -128,13 +128,13 @@ class Draft:
         view = self.view(now)
         clash = next((each for each in view.clashes if each.name == name), None)
         if clash is None:
-            raise LanguageError("", f"nothing has to be decided about '{name}' any more")
+            raise LanguageError("", f"'{name}' no longer has a conflict")
         if whose not in ("theirs", "yours"):
-            raise LanguageError("", f"'{whose}' can't be chosen: expected theirs or yours")
+            raise LanguageError("", f"invalid choice '{whose}': expected theirs or yours")
         document = clone(view.copy.cib)
         if whose == "theirs":
             _put(document, clash.key, clash.settled("theirs"))
-        self._step(now, f"{whose} of {name}", document, [each for each in view.clashes if each is not clash])
+        self._step(now, f"keep {whose} for {name}", document, [each for each in view.clashes if each is not clash])
 
     def undo(self) -> str:
         """Undo the last step and return its description, or "" if there is none."""

@@ -78,7 +78,7 @@ def opened(copy: WorkingCopy, subject: EditTarget, known: Known) -> OpenedObject
         return OpenedObject(element, thing_of(element))
     kind = subject.kind
     if kind not in NEW_KINDS:
-        text = f"'{kind}' can't be made by a form{did_you_mean(kind, NEW_KINDS)}; expected {', '.join(NEW_KINDS)}"
+        text = f"there is no form for '{kind}'{did_you_mean(kind, NEW_KINDS)}; expected {', '.join(NEW_KINDS)}"
         raise Failure(exit_codes.USAGE, text)
     if kind in SETS:
         there = next((each for each in copy.objects() if kind_of(each) == kind), None)
@@ -111,7 +111,7 @@ def form(copy: WorkingCopy, subject: OpenedObject, known: Known) -> list[FieldGr
     if thing is None or isinstance(thing, Properties):
         return parts
     name = Field("id", "name", getattr(thing, "id", ""), "name", required=True)
-    name.about = "Letters, digits, '_', '-' and '.'; it can't begin with a digit."
+    name.about = "Use letters, digits, '_', '-' and '.'. The name cannot start with a digit."
     return [FieldGroup("", [name]), *parts]
 
 
@@ -158,7 +158,7 @@ def save(copy: WorkingCopy, subject: OpenedObject, view: str, given: Mapping[str
         take_xml(copy, given.get("text", ""), there)
         return
     if subject.thing is None or isinstance(subject.thing, RawXml):
-        raise LanguageError("", f"{subject.name or 'this'} has no form: change its text")
+        raise LanguageError("", f"{subject.name or 'this object'} has no form: edit it as text")
     thing = filled(subject.thing, given)
     if there is not None and thing != subject.thing:
         replace_objects(copy, [there], [thing], [remarks_of(there)])
@@ -167,7 +167,7 @@ def save(copy: WorkingCopy, subject: OpenedObject, view: str, given: Mapping[str
     if not isinstance(thing, Properties):
         name = given.get("id", getattr(thing, "id", "")).strip()
         if not is_name(name):
-            raise LanguageError("", f"'{name}' can't be a name: expected letters, digits, '_', '-' and '.'")
+            raise LanguageError("", f"'{name}' is not a valid name: expected letters, digits, '_', '-' and '.'")
         thing = replace(thing, id=name)
     with copy.whole():
         copy.put(thing)

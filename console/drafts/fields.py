@@ -133,7 +133,7 @@ def set_part(
             more.append(made)
     for name, value in values.items():
         if name not in named:
-            doubt = f"not known{did_you_mean(name, list(named))}" if named else ""
+            doubt = f"unknown name{did_you_mean(name, list(named))}" if named else ""
             made = field_of(Setting(name, "string", "", ""), f"{keyword}.", value)
             made.doubt = doubt
             fields.append(made)

@@ -34,13 +34,13 @@ Known = Callable[[AgentSpec], AgentMetadata | None]
 """A function that returns an agent's metadata."""
 _INFINITY = re.compile(r"^\s*([+-]?)inf(inity)?\s*$", re.IGNORECASE)
 _NODE_ATTRIBUTES = (
-    Setting("standby", "select", "off", "let it run no resources", words=("on", "off")),
-    Setting("maintenance", "select", "off", "leave its resources alone", words=("on", "off")),
+    Setting("standby", "select", "off", "prevent the node from running resources", words=("on", "off")),
+    Setting("maintenance", "select", "off", "stop managing and monitoring the node's resources", words=("on", "off")),
 )
 _OF_SETS: dict[str, tuple[str, tuple[Setting, ...], tuple[str, ...]]] = {
-    "property": ("Options of the cluster", CLUSTER_OPTIONS, ("stonith-enabled", "no-quorum-policy")),
-    "rsc_defaults": ("What holds for all resources", RESOURCE_META, ("resource-stickiness", "migration-threshold")),
-    "op_defaults": ("What holds for all operations", OPERATION_ATTRIBUTES[1:], ("timeout",)),
+    "property": ("Cluster properties", CLUSTER_OPTIONS, ("stonith-enabled", "no-quorum-policy")),
+    "rsc_defaults": ("Resource defaults", RESOURCE_META, ("resource-stickiness", "migration-threshold")),
+    "op_defaults": ("Operation defaults", OPERATION_ATTRIBUTES[1:], ("timeout",)),
 }
 
 
@@ -77,7 +77,7 @@ def form_of(copy: WorkingCopy, thing: ConfigurationObject | None, known: Known) 
             parts = [
                 set_part("Attributes", "attributes", thing.sets, _NODE_ATTRIBUTES, first=("standby", "maintenance"))
             ]
-            return [*parts, set_part("What it has for resources", "utilization", thing.sets, ())]
+            return [*parts, set_part("Utilization", "utilization", thing.sets, ())]
         case Properties() if not (thing.content.rules or thing.content.reference):
             title, settings, first = _OF_SETS[thing.keyword]
             return [set_part(title, thing.keyword, (thing.content,), settings, first=first)]
@@ -123,7 +123,7 @@ def with_given(parts: list[FieldGroup], given: Mapping[str, str]) -> int:
 
 def _problem(field: Field) -> str:
     if field.required and not field.value.strip():
-        return "this is required"
+        return "this field is required"
     words = () if field.kind == "boolean" else field.words  # Booleans have several valid spellings.
     return setting_problem(Setting(field.label, field.kind, "", "", words=words), field.value)
 

@@ -26,6 +26,6 @@ def masks_left(copy: WorkingCopy) -> list[Report]:
         kind, name = kind_of(element), object_id(element)
         for pair in (pair for part in children(element) if part.tag not in RESOURCES for pair in descendants(part)):
             if pair.get("value") == MASK and pair.get("id") not in before:
-                text = f"{pair.get('name')} is secret, and not known here any more: type it again"
+                text = f"the value of the secret {pair.get('name')} is no longer available: enter it again"
                 reports.append(Report("secret.masked", "error", text, kind, name))
     return reports

@@ -46,10 +46,10 @@ def primitive_parts(thing: Primitive, agent: AgentSpec | None, metadata: AgentMe
     parts = [
         *([parameters_part] if takes_any else []),
         _operations_part(thing, metadata),
-        set_part("How the cluster treats it", "meta", thing.parts, meta),
+        set_part("Meta attributes", "meta", thing.parts, meta),
     ]
     if any(isinstance(each, AttributeSet) and each.keyword == "utilization" for each in thing.parts):
-        parts.append(set_part("What it takes of a node", "utilization", thing.parts, ()))
+        parts.append(set_part("Utilization", "utilization", thing.parts, ()))
     return parts
 
 
@@ -83,7 +83,7 @@ def _row(prefix: str, title: str, values: Mapping[str, str], advised: Mapping[st
         made = field_of(_OPERATION[name], prefix, values.get(name))
         made.label = f"{title}: {name}"
         if name in advised:
-            made.about += f". The agent advises {advised[name]}"
+            made.about += f". The agent recommends {advised[name]}"
         yield made
 
 
@@ -154,14 +154,14 @@ def new_primitive(name: str, agent: AgentSpec, metadata: AgentMetadata | None) -
 def container_parts(thing: Container) -> list[FieldGroup]:
     """Return the form for a group or clone."""
     is_group = thing.keyword == "group"
-    about = "In the order in which they start." if is_group else "A resource or a group."
+    about = "List the members in start order." if is_group else "The primitive or group to clone."
     member = Field("members", "members" if is_group else "of", " ".join(thing.members), "resources", about=about)
     member.required = True
     known: tuple[Setting, ...] = (*GROUP_META, *RESOURCE_META) if is_group else (*CLONE_META, *RESOURCE_META)
     first = () if is_group else ("promotable", "clone-max", "interleave")
     return [
         FieldGroup("", [member]),
-        set_part("How the cluster treats it", "meta", thing.sets, _each_once(known), first=first),
+        set_part("Meta attributes", "meta", thing.sets, _each_once(known), first=first),
     ]
 
 

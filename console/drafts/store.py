@@ -49,7 +49,7 @@ class Drafts:
         """Return a user's draft by name. Raise Failure if it does not exist."""
         found = next((each for each in self.of(user) if each.name == name), None)
         if found is None:
-            raise Failure(exit_codes.NO_SUCH, f"there is no draft '{name}' any more, or it is not yours")
+            raise Failure(exit_codes.NO_SUCH, f"draft '{name}' no longer exists or belongs to another user")
         found.used = int(time.time())
         return found
 
@@ -63,7 +63,7 @@ class Drafts:
         if len(there) >= OF_EACH_MAX:
             done = next((each for each in reversed(there) if each.is_applied), None)
             if done is None:
-                text = f"you have {OF_EACH_MAX} drafts, and there can't be more: apply one, or throw one away"
+                text = f"you have reached the limit of {OF_EACH_MAX} drafts: apply or discard one first"
                 raise Failure(exit_codes.CANNOT_CREATE, text)
             del self._drafts[done.name]
         self._drafts[draft.name] = draft
@@ -83,7 +83,7 @@ class Drafts:
         """Restore a discarded draft. Raise Failure if it is gone or the user has reached the limit."""
         draft = self.thrown(name, user)
         if draft is None:
-            raise Failure(exit_codes.NO_SUCH, f"there is no draft '{name}' any more")
+            raise Failure(exit_codes.NO_SUCH, f"draft '{name}' no longer exists")
         self.keep(draft)
         del self._thrown[name]
 
@@ -93,7 +93,7 @@ class Drafts:
         draft = self.find(name, user)
         stage = draft.stage
         if number != str(stage.number):
-            raise Failure(exit_codes.OLD, "the draft was changed since you were shown what it leads to: look again")
+            raise Failure(exit_codes.OLD, "the draft has changed since the preview: review it again")
 
         def work(backend: Backend, order: Order, tell: Tell) -> None:
             apply(stage, backend)
@@ -124,5 +124,5 @@ def apply(stage: DraftStage, backend: Backend) -> None:
     except Conflict as error:
         names = ", ".join(error.objects)
         raise Failure(
-            exit_codes.TRY_AGAIN, f"somebody else has changed {names} meanwhile: decide in the draft"
+            exit_codes.TRY_AGAIN, f"another user has changed {names}: resolve the conflict in the draft"
         ) from None

@@ -93,5 +93,5 @@ def _element(text: str, copy: WorkingCopy) -> RawXml:
         line = to_line(element)
         parse_xml(line)  # Reject references to entities of the discarded DTD.
     except MalformedXml as error:
-        raise LanguageError("", f"this is not XML: {error}") from None
+        raise LanguageError("", f"invalid XML: {error}") from None
     return RawXml(line, element.get("id", ""))

@@ -51,10 +51,10 @@ def first_steps(copy: WorkingCopy) -> list[SetupStep]:
     has_address = any(kind in _ADDRESSES for _, kind in agents)
     has_service = any(standard != "stonith" and kind not in _ADDRESSES for standard, kind in agents)
     steps = [
-        SetupStep("Fencing", "A lost node is switched off before others take its services over. Without it data can be "
-             "damaged, and hardly anything is taken over.", "/wizards/fencing", is_fenced),
-        SetupStep("An address", "It moves with the service, and clients use it.", "/wizards/virtual-ip", has_address),
-        SetupStep("A service", "Choose one below.", "", has_service),
+        SetupStep("Fencing", "Fencing powers off a lost node before its services fail over. Without it, failover is blocked "
+"or can corrupt data.", "/wizards/fencing", is_fenced),
+        SetupStep("Virtual IP address", "Clients connect to this address, which moves with the service.", "/wizards/virtual-ip", has_address),
+        SetupStep("Service", "Choose a wizard below.", "", has_service),
     ]  # fmt: skip
     return [] if all(step.done for step in steps) or (is_fenced and has_service) else steps
 
@@ -98,7 +98,7 @@ def _field(slot: NamedParameter, given: Mapping[str, str], nodes: Sequence[str])
             example = f", e.g. {parameter.example}" if parameter.example else ""
             made.problem = value_problem(slot, made.value, nodes, example)
         else:
-            made.problem = "this is required" if missing else ""
+            made.problem = "this field is required" if missing else ""
     return made
 
 
@@ -119,7 +119,7 @@ def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[
         name = f"{question.node}:{question.name}" if question.node else question.name
         made = field_of(Setting(question.name, "string", "", question.text), "", "", required=question.required)
         made.name, made.label, made.value = name, name, given.get(name, "")
-        made.problem = "this is required" if given and question.required and not made.value else ""
+        made.problem = "this field is required" if given and question.required and not made.value else ""
         fields.append(made)
     return [FieldGroup("", fields, [])]
 
@@ -137,5 +137,5 @@ def place_fencing(copy: WorkingCopy, agent: str, metadata: AgentMetadata, given:
     made = devices(agent, metadata, nodes, told)
     taken = next((device.id for device in made if copy.find(device.id) is not None), "")
     if taken:
-        raise Failure(exit_codes.EXISTS, f"{taken} is configured already: change that")
+        raise Failure(exit_codes.EXISTS, f"{taken} is already configured: edit the existing device instead")
     load_objects(copy, [parse_line(line) for line in lines(made)], "update")

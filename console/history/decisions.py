@@ -71,7 +71,7 @@ def input_of(archive: NodeArchive, name: str) -> KeptFile:
     if found := named or numbered:
         return found[0]
     near = did_you_mean(name, [plain_name(file.name) for file in archive.inputs])
-    raise Failure(exit_codes.NO_SUCH, f"{archive.node} has not kept decision '{name}'{near}")
+    raise Failure(exit_codes.NO_SUCH, f"{archive.node} has no saved scheduler input '{name}'{near}")
 
 
 def decision_of(archive: NodeArchive, name: str, memory: FileCache) -> Decision:

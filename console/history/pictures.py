@@ -15,7 +15,7 @@ from manage.history.commits import read_document
 from manage.history.kept_file import KeptFile
 from manage.history.kept_inputs import decided_at
 
-READ_ONLY = "this is what was"
+READ_ONLY = "past states are read-only"
 PLANS_MAX = 4
 """The maximum number of actions in a timeline entry. The transition's page lists all of them."""
 
@@ -51,6 +51,6 @@ def words_of(archive: NodeArchive, file: KeptFile, memory: FileCache) -> str:
             return ""
         more = len(plans) - PLANS_MAX
         text = ", ".join(plans[:PLANS_MAX]) + (f" and {more} more" if more > 0 else "")
-        return f"To do: {text}" if text else "Nothing to do"
+        return f"Planned: {text}" if text else "No actions planned"
 
     return memory.of(("plans", stamp(archive.node, file)), find_out)

@@ -39,7 +39,7 @@ def part_of(archive: NodeArchive, since: float, until: float, current: bytes = b
     masking = Masking()
     window, missing = written(archive, since, until, most=LOG_BYTES_MAX)
     if window.since > since:
-        missing.append(Missing(archive.node, "its log is longer than a report from here", window.since))
+        missing.append(Missing(archive.node, "the log exceeds the size limit for console reports", window.since))
     log = "".join(f"{masking.text(entry.line)}\n" for entry in window.entries)
     files = [(LOG_NAMES[0], log.encode(), until), (ZONE_FILE, zone_name(os.environ.get("TZ", "")).encode(), until)]
     if current:
@@ -86,7 +86,7 @@ def _files(part: ReportPart) -> Iterator[tuple[str, bytes, float]]:
                 if content is not None and member.name.startswith(f"{part.node}/") and ".." not in member.name:
                     yield member.name, content.read(), member.mtime
     except (tarfile.TarError, OSError, EOFError) as error:
-        raise Failure(exit_codes.DATA_ERROR, f"the part of {part.node} can't be read: {error}") from None
+        raise Failure(exit_codes.DATA_ERROR, f"cannot read the report data from {part.node}: {error}") from None
 
 
 def _packed(files: Iterable[tuple[str, bytes, float]]) -> bytes:

@@ -23,9 +23,9 @@ def written(
         window = newest(archive.logs, archive.node, since, until, archive.zone, most=most, everything=everything)
     except OSError as error:
         raise Failure(
-            exit_codes.NO_INPUT, f"the log of {archive.node} can't be read: {error.strerror or 'it took too long'}"
+            exit_codes.NO_INPUT, f"cannot read the log of {archive.node}: {error.strerror or 'timed out'}"
         ) from None
-    missing = [] if archive.logs else [Missing(archive.node, "there is no log of it")]
+    missing = [] if archive.logs else [Missing(archive.node, "no log was found")]
     try:
         own = newest(archive.console, archive.node, window.since, until, archive.zone, most=most, everything=everything)
     except (Failure, OSError):

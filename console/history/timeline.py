@@ -103,15 +103,15 @@ def _without_log(archive: NodeArchive, window: Window, until: float, memory: Fil
             left -= is_read
             words = words_of(archive, file, memory) if is_read else ""
             yield Happening(
-                file.changed_at, "transition", words or "Decided what to do", "", (archive.node,),
-                outcome="what came of it is not in the log",
+                file.changed_at, "transition", words or "Scheduler run", "", (archive.node,),
+                outcome="outcome not logged",
                 transition=f"{archive.node}:{name}",
             )  # fmt: skip
 
 
 def _gaps(archive: NodeArchive, wanted: TimelineFilter, window: Window) -> list[Missing]:
     if wanted.since and window.begins is not None and window.begins - wanted.since > AFTER_S:
-        return [Missing(archive.node, "its log begins then", window.begins)]
+        return [Missing(archive.node, "the log starts at that time", window.begins)]
     return []
 
 

@@ -95,7 +95,7 @@ class Undoing:
         """
         known = self._known.get((user, order.name))
         if known is None:
-            text = f"version '{order.name}' has to be looked at first: it is at /history/versions/{order.name}"
+            text = f"review version '{order.name}' first, at /history/versions/{order.name}"
             raise Failure(exit_codes.NO_SUCH, text)
         found, later = known
         return _taking_back(found) if order.action == TAKE_BACK else _going_back(found, later)
@@ -104,20 +104,23 @@ class Undoing:
 def _taking_back(found: Documents) -> OrderKind:
     version = found.version
     if not found.before:
-        text = f"what was before version {version.version} is not kept any more, so that nothing can be taken back"
+        text = f"cannot undo version {version.version}: the previous configuration is no longer archived"
         raise Failure(exit_codes.NO_SUCH, text)
     if found.masked and found.hidden:
-        text = f"a password of {', '.join(found.hidden)} was changed with it, and only {version.kept_by[0]} knows it"
-        raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text, ("Take it back in the console of that node.",))
+        text = (
+            f"this version changed a password of {', '.join(found.hidden)}, which is only available on "
+            f"{version.kept_by[0]}"
+        )
+        raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text, ("Undo the change in the console of that node.",))
 
     def work(backend: Backend, order: Order, tell: Tell) -> None:
         backend = WithoutStatus(backend)
         take_back(backend, *_texts(found, backend.read()))
         if version.skipped:
-            tell(f"With it goes all that was changed between version {version.followed} and {version.version}.")
+            tell(f"This undoes all changes between versions {version.followed} and {version.version}.")
 
     about = ", ".join(version.changed[:3]) or "the change"
-    return OrderKind("Take back this change", f"Take back: {about} (version {{}})", "", work)
+    return OrderKind("Undo this change", f"Undo: {about} (version {{}})", "", work)
 
 
 def _going_back(found: Documents, later: Sequence[Version]) -> OrderKind:
@@ -127,15 +130,15 @@ def _going_back(found: Documents, later: Sequence[Version]) -> OrderKind:
         if found.masked:
             data = with_today_s_secrets(data, backend.read())
             if f'"{MASK}"'.encode() in data:
-                text = "it has passwords that are not in force any more, and only its own node knows them"
+                text = "this version contains old passwords: roll back in the console of the node that archived it"
                 raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
         copy = read_copy(backend)
         take_document(copy, data, f"version {found.version.version}")
         commit(copy, backend)
         for one in later[:NAMED_MAX]:
             who = f" by {one.user}" if one.user else ""
-            tell(f"Taken back with it: {', '.join(one.changed) or 'a change without a name'}{who} ({one.version})")
+            tell(f"Also undone: {', '.join(one.changed) or 'an unnamed change'}{who} ({one.version})")
         if len(later) > NAMED_MAX:
             tell(f"And {len(later) - NAMED_MAX} more.")
 
-    return OrderKind("Go back to this version", "Go back to version {}", "", work)
+    return OrderKind("Roll back to this version", "Roll back to version {}", "", work)

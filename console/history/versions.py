@@ -51,8 +51,8 @@ class Version(Struct, frozen=True):
         if not self.changed:
             return (
                 f"Version {self.version}" if self.unread
-                else "Something without a name" if self.followed
-                else "The oldest version that is kept"
+                else "Unnamed change" if self.followed
+                else "Oldest archived version"
             )  # fmt: skip
         more = len(self.changed) - NAMED_MAX
         text = ", ".join(self.changed[:NAMED_MAX]) + (f" and {more} more" if more > 0 else "")
@@ -182,7 +182,7 @@ def covering(versions: Iterable[Version], name: str) -> Version:
         if one.version == name or (one.followed and number_of(one.followed) < wanted < number_of(one.version)):
             return one
     near = did_you_mean(name, [one.version for one in known])
-    raise Failure(exit_codes.NO_SUCH, f"no node has kept version '{name}' of the configuration{near}")
+    raise Failure(exit_codes.NO_SUCH, f"no node has archived configuration version '{name}'{near}")
 
 
 def find(versions: Iterable[KeptVersion], name: str, node: str) -> KeptVersion:
@@ -191,5 +191,5 @@ def find(versions: Iterable[KeptVersion], name: str, node: str) -> KeptVersion:
     found = next((each for each in known if each.head.version == name), None)
     if found is None:
         near = did_you_mean(name, [each.head.version for each in known])
-        raise Failure(exit_codes.NO_SUCH, f"{node} has not kept version '{name}' of the configuration{near}")
+        raise Failure(exit_codes.NO_SUCH, f"{node} has not archived configuration version '{name}'{near}")
     return found
