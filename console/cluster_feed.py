@@ -145,7 +145,6 @@ class ClusterFeed:
 
     @property
     def contact(self) -> Contact:
-        """See `ClusterOrigin`."""
         is_lost = self._connection is None or time.time() - self._seen > LOST_S
         node = self._state.node if self._state is not None else self._node
         trouble, news = self._trouble if is_lost else "", self.news.latest(int(time.time()))

@@ -135,7 +135,6 @@ class FileOrigin:
         self._stamp: tuple[int, int, int] | None = None
 
     def read(self, known: Reading | None) -> Reading:
-        """See `ClusterOrigin`."""
         try:
             found = self._path.stat()
         except OSError as error:

@@ -259,7 +259,6 @@ class Watcher:
 
     @property
     def backend(self) -> Backend | None:
-        """See `ClusterOrigin`."""
         return self._origin.backend
 
     def overview(self) -> Picture:

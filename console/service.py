@@ -1,7 +1,7 @@
-"""`python -m console.service HANDED SERVING`: answers browsers on a node, without any rights.
+"""The unprivileged web process of a node's console.
 
-The privileged process starts it with two structs of `console.privileged.serving` as JSON. It becomes the user that it
-is told before it reads anything from outside, and ends with the privileged process.
+The privileged process starts it with two JSON arguments, defined in `console.privileged.serving`. It drops privileges
+before it reads any network input, and exits when the privileged process does.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from crmd.remote_access.limits import block_of
 
 
 async def serve(handed: Handed, how: Serving) -> None:
-    """Until the privileged process is gone, or this process is ended."""
+    """Serve HTTPS until the privileged process exits or this process is terminated."""
     privileged, engine = PrivilegedClient(socket.socket(fileno=handed.channel)), Engine()
     listener = socket.socket(fileno=handed.port)
     peers = Peers(privileged, listener.getsockname()[1], how.addresses)
@@ -63,7 +63,7 @@ async def serve(handed: Handed, how: Serving) -> None:
 
 
 def _give_up_rights(uid: int, gid: int) -> None:
-    """For good. Who is not root has none that he could give up."""
+    """Permanently switch to the given user and group, if running as root."""
     if os.geteuid() == 0:
         os.setgroups([])
         os.setresgid(gid, gid, gid)
@@ -72,7 +72,7 @@ def _give_up_rights(uid: int, gid: int) -> None:
 
 def main(arguments: list[str]) -> int:
     """Return the exit status."""
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the privileged process ends this process
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # The privileged process handles Ctrl-C.
     handed, how = arguments
     asyncio.run(serve(msgspec.json.decode(handed, type=Handed), msgspec.json.decode(how, type=Serving)))
     return 0

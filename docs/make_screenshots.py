@@ -1,8 +1,6 @@
-"""The pictures of the web console in README.md: the first page of a cluster that is well and of one that is not.
+"""Generates the console screenshots for the README and the manual from the clusters in the console's tests.
 
-usage: .venv/bin/python -m docs.make_screenshots   (needs Debian's chromium)
-
-The clusters are those that the console's tests look at.
+Usage: .venv/bin/python -m docs.make_screenshots (requires Chromium)
 """
 
 from __future__ import annotations
@@ -17,15 +15,15 @@ from pathlib import Path
 from tests.unit.console.clusters import AT, SICK, WELL
 
 PICTURES = {"console-well.png": (WELL, 315), "console-broken.png": (SICK, 275)}
-"""The clusters, and how high the pictures are."""
+"""The CIB and image height for each screenshot."""
 WIDTH = 900
 MINUTES_LATER = 7
-"""So long after the failure somebody looks."""
+"""The time between the failure and the screenshot."""
 _SHELL = (sys.executable, "-c", "import sys; from crmsh.shell.crm import main; sys.exit(main(sys.argv[1:]))")
 
 
 def main() -> int:
-    """Make all."""
+    """Generate all screenshots."""
     with tempfile.TemporaryDirectory() as directory:
         for name, (document, height) in PICTURES.items():
             path = Path(directory, "shop.xml")
@@ -38,7 +36,7 @@ def main() -> int:
 
 
 def take(document: Path, picture: Path, height: int, home: str) -> None:
-    """Open a document in the console, and show that to a browser."""
+    """Serve a CIB file in the console and save a screenshot of its Status page."""
     with subprocess.Popen([*_SHELL, "console", str(document)], stdout=subprocess.PIPE, text=True) as console:
         assert console.stdout is not None
         try:

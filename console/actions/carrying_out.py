@@ -43,18 +43,15 @@ class _Written(Backend):
         self.name, self.live = backend.name, backend.live
 
     def read(self) -> bytes:
-        """See `Backend`."""
         return self._backend.read()
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
-        """See `Backend`."""
         results = self._backend.apply(requests, force)
         if any(request.op != "query" for request in requests):
             self._tell()
         return results
 
     def client(self) -> Client:
-        """See `Backend`."""
         return self._backend.client()
 
 
@@ -62,7 +59,6 @@ class _Completed(_Written):
     """A backend wrapper that adds the public cluster state to a CIB that an ACL has filtered."""
 
     def read(self) -> bytes:
-        """See `Backend`."""
         return completed(super().read(), self.client().state())
 
 

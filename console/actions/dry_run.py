@@ -26,11 +26,9 @@ class MemoryBackend(Backend):
         """The changes of the configuration so far, for the controller to check."""
 
     def read(self) -> bytes:
-        """See `Backend`."""
         return self.document.to_compact_bytes()
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
-        """See `Backend`."""
         before = self.document.version.configuration
         try:
             results = apply_requests(self.document, requests, validator=validate).results

@@ -19,15 +19,12 @@ class WithoutStatus(Backend):
         self.name, self.live = backend.name, backend.live
 
     def read(self) -> bytes:
-        """See `Backend`."""
         if isinstance(self._backend, MemoryBackend):
             return self._backend.document.to_bytes_without_status()
         return Document.from_bytes(self._backend.read(), self.name).to_bytes_without_status()
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
-        """See `Backend`."""
         return self._backend.apply(requests, force)
 
     def client(self) -> Client:
-        """See `Backend`."""
         return self._backend.client()

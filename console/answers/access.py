@@ -50,7 +50,6 @@ class TrialAs(MemoryBackend):
         self._subject = subject
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
-        """See `Backend`."""
         try:
             return apply_requests(self.document, requests, subject=self._subject).results
         except CibError as error:

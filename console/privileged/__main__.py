@@ -1,6 +1,6 @@
-"""`pacekeeper console`: the web console of this node, until it is ended.
+"""The `pacekeeper console` command, which runs this node's web console in the foreground.
 
-systemd runs it as `pacekeeper-console`. It does not depend on the cluster, which may be down.
+systemd runs it as `pacekeeper-console`. It keeps working while the cluster is down.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from ipc.directories import NodeDirectories
 from ipc.note import Note
 
 PORT = 7630
-"""That of Hawk."""
+"""The default port, which is the same as Hawk's."""
 USER, NOBODY = "pacekeeper-web", "nobody"
 
 
@@ -46,7 +46,7 @@ def main(arguments: list[str] | None = None) -> int:
     options = parser.parse_args(arguments)
     user = options.user or _usual_user()
     try:
-        # Who is not root has no rights that he could give up.
+        # Only root can switch to another account.
         account = pwd.getpwnam(user) if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
         listener = _listen(options.address, options.port)
         reached = options.behind or "", options.at or "", dict(options.peer)
@@ -64,7 +64,7 @@ def main(arguments: list[str] | None = None) -> int:
 
 
 def _usual_user() -> str:
-    """Without systemd nobody has made ours."""
+    """Return the console's service account, or `nobody` if it has not been created."""
     try:
         return pwd.getpwnam(USER).pw_name
     except KeyError:

@@ -1,4 +1,4 @@
-"""Who can get in to the console of this node, by what, and who is in: as those read it who may."""
+"""Lists the console's users, credentials and active sessions for the Access page."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from console.privileged.sessions import VALID_S, LoginSession
 from crmd.remote_access.users import RemoteUsers
 
 SESSIONS_MAX = 1000
-"""So many are remembered, those that were seen last."""
+"""The number of recently seen sessions to track."""
 TOKEN_ID = 8
-"""So many characters of a token's digest name it."""
+"""The length of the digest prefix that identifies a token."""
 
 
 class TokenOf(Struct, frozen=True):
-    """By which a program comes. Times in seconds since the epoch."""
+    """The public details of an API token. Times are in seconds since the epoch."""
 
     id: str
     made: int
@@ -25,7 +25,7 @@ class TokenOf(Struct, frozen=True):
 
 
 class Person(Struct, frozen=True):
-    """A remote user, and what lets him in."""
+    """A remote user and a summary of that user's credentials."""
 
     name: str
     password: bool
@@ -34,12 +34,12 @@ class Person(Struct, frozen=True):
 
 
 class ActiveLogin(Struct, frozen=True):
-    """Somebody who is logged in, and has asked this node."""
+    """A session that has sent requests to this node."""
 
     id: str
     user: str
     address: str
-    """Empty: he came over another node, and has not changed anything from here."""
+    """The client address. Empty if the user logged in on another node and has not connected to this controller."""
     began: int
     seen: int
     looks_only: bool
@@ -47,18 +47,18 @@ class ActiveLogin(Struct, frozen=True):
 
 
 class Certificate(Struct, frozen=True):
-    """What this node shows to browsers."""
+    """The details of the TLS certificate that this node presents to browsers."""
 
     names: list[str]
     ends: int
     fingerprint: str
-    """SHA-256."""
+    """The SHA-256 fingerprint."""
     is_own: bool
-    """Somebody has put it there, and sees to it that it is renewed."""
+    """Whether an administrator installed the certificate and is responsible for renewing it."""
 
 
 class AccessRegister(Struct, frozen=True):
-    """All of it. `whole`: of all users, and not of the one alone who asks."""
+    """The users, sessions and certificate of a console. If `whole` is false, only the requesting user is listed."""
 
     whole: bool
     people: list[Person]
@@ -67,13 +67,13 @@ class AccessRegister(Struct, frozen=True):
 
 
 class Presence:
-    """The sessions that this node has seen."""
+    """Tracks the sessions that this node has seen."""
 
     def __init__(self) -> None:
         self._logins: dict[str, ActiveLogin] = {}
 
     def note(self, session: LoginSession, *, program: bool, address: str = "") -> None:
-        """Somebody asks."""
+        """Record activity in a session."""
         known = self._logins.pop(session.id, None)
         where = address or (known.address if known is not None else "")
         seen = int(time.time())
@@ -84,23 +84,23 @@ class Presence:
             del self._logins[old]
 
     def forget(self, name: str) -> str | None:
-        """A session has ended: whose it was."""
+        """Remove a session and return its user, if known."""
         known = self._logins.pop(name, None)
         return known.user if known is not None else None
 
     def user_of(self, name: str) -> str | None:
-        """Whose session it is."""
+        """Return the user of a session, if known."""
         known = self._logins.get(name)
         return known.user if known is not None else None
 
     def logins(self) -> list[ActiveLogin]:
-        """Those who may still be in, the newest first."""
+        """Return the sessions that may still be valid, most recently used first."""
         oldest = time.time() - VALID_S
         return [each for each in reversed(self._logins.values()) if each.seen > oldest]
 
 
 def register_of(users: RemoteUsers, presence: Presence, certificate: Certificate | None, user: str) -> AccessRegister:
-    """What a user is told; `user` empty: all."""
+    """Return the credentials and sessions of `user`, or of all users if `user` is empty."""
     people = [_person(users, name) for name in users.names() if user in ("", name)]
     return AccessRegister(
         not user, people, [each for each in presence.logins() if user in ("", each.user)], certificate

@@ -1,4 +1,4 @@
-"""The certificate that browsers see: somebody's own, or one of the cluster's CA that is renewed in time."""
+"""The console's TLS certificate, either installed by an administrator or issued and renewed by the cluster's CA."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ from manage.certificates import NotSigned, issue_for_browsers, make_ca, names_in
 from manage.configuration.addresses_check import virtual_ips
 
 OWN = "console.pem"
-"""Beside ha.cf: key and certificates that somebody has put there. It comes first."""
+"""The administrator's key and certificate chain, next to ha.cf. This file takes precedence."""
 MADE = "console.pem"
-"""In the state directory: what was made here, for this node alone."""
+"""The generated key and certificate for this node, in the state directory."""
 NAMES_MAX = 100
 
 
 def names_of_node(node: str) -> list[str]:
-    """What a browser may call this node by: its names, and the addresses that it has now."""
+    """Return this node's host names and current IP addresses."""
     with IPRoute() as routes:
         found = [message.get_attr("IFA_ADDRESS") for message in routes.get_addr()]
     addresses = sorted({address for address in found if not _is_of_link(address)}, key=_order)
@@ -42,32 +42,31 @@ def configured_addresses(cib_directory: Path) -> list[str]:
 
 
 def _order(address: str) -> tuple[bool, int, int]:
-    """Addresses by which others reach this node first, those of IPv4 before others."""
+    """Return a sort key that puts loopback addresses last and IPv4 before IPv6."""
     found = ip_address(address)
     return (found.is_loopback, found.version, int(found))
 
 
 def _is_of_link(address: str) -> bool:
-    """Whether it means nothing without the name of an interface."""
     return ip_address(address).is_link_local
 
 
 def certificate(own: Path, made: Path, authority: Path, names: list[str]) -> bytes:
-    """What browsers see: key and certificates as PEM. For the rest see `made_certificate`. Raises UnusableFile."""
+    """Return the PEM key and chain for browsers: `own` if it exists, otherwise a generated one. Raises UnusableFile."""
     return read_private(own) if own.exists() else made_certificate(made, authority, names)
 
 
 def made_certificate(made: Path, authority: Path, names: list[str]) -> bytes:
-    """The one by which other nodes know this one, and browsers as well where nobody has put another one there.
+    """Return this node's certificate from the cluster's CA, issuing a new one if necessary.
 
-    `authority`: the directory of the cluster's CA, which is made where there is none. Raises UnusableFile.
+    `authority` is the CA's directory. The CA is created if it is missing. Raises UnusableFile.
     """
     ca, key = _authority(authority)
     try:
         known = read_private(made) if made.exists() else b""
         before = names_in(known, ca)
         if not set(names[:NAMES_MAX]) <= set(before):
-            # An address that moves between nodes was here before, and comes again.
+            # Keep earlier addresses, because a virtual IP may return to this node.
             known = issue_for_browsers(ca, key, list(dict.fromkeys([*names, *before]))[:NAMES_MAX])
             make_directory(made.parent, 0o750)
             replace_file(made, known, 0o600)

@@ -1,5 +1,4 @@
-"""What the process without rights asks the privileged process by. The only thing that it has been given is this
-socket."""
+"""The client through which the web process sends requests to the privileged process."""
 
 from __future__ import annotations
 
@@ -34,21 +33,21 @@ from console.privileged.messages import (
 
 WAITING_MAX = 64
 Make = Callable[[int], Question]
-"""Makes a question with its number."""
+"""A function that builds a request from its ID."""
 Told = tuple[Answer, int | None]
-"""An answer, and the descriptor that came with it."""
+"""A reply and the file descriptor that accompanied it, if any."""
 _answers: msgspec.msgpack.Decoder[Answer] = msgspec.msgpack.Decoder(Answer)
 
 
 class KeeperGone(Exception):
-    """The privileged process has ended, and so has this process to."""
+    """Raised when the privileged process has exited. The web process must then exit too."""
 
 
 class PrivilegedClient:
-    """Questions over one socket, each with its answer."""
+    """Sends concurrent requests to the privileged process over one socket and matches the replies."""
 
     def __init__(self, channel: socket.socket) -> None:
-        """To be made within the event loop."""
+        """Start reading replies. This requires a running event loop."""
         channel.setblocking(False)
         self._channel = channel
         self._last = 0
@@ -59,53 +58,51 @@ class PrivilegedClient:
         asyncio.get_running_loop().add_reader(channel, self._receive)
 
     async def enter(self, word: str, address: str, *, looks_only: bool = False) -> LoggedIn | Refused:
-        """See `Enter`."""
+        """Log in as root with a one-time code."""
         return _about_session(await self._ask(lambda number: Enter(number, word, address, looks_only)))
 
     async def log_in(self, user: str, password: str, address: str, *, looks_only: bool = False) -> LoggedIn | Refused:
-        """See `LogIn`."""
+        """Log in with a password."""
         return _about_session(await self._ask(lambda number: LogIn(number, user, password, address, looks_only)))
 
     async def use_token(self, secret: str, address: str) -> LoggedIn | Refused:
-        """See `UseToken`."""
+        """Log in with an API token."""
         return _about_session(await self._ask(lambda number: UseToken(number, secret, address)))
 
     async def switch(self, token: str, *, looks_only: bool) -> LoggedIn | Refused:
-        """See `Switch`."""
+        """Turn a session's read-only mode on or off."""
         return _about_session(await self._ask(lambda number: Switch(number, token, looks_only)))
 
     async def check(self, token: str) -> LoggedIn | Refused:
-        """See `Check`."""
+        """Validate a session, renewing it if that is due."""
         return _about_session(await self._ask(lambda number: Check(number, token)))
 
     async def log_out(self, token: str) -> None:
-        """See `LogOut`."""
         await self._ask(lambda number: LogOut(number, token))
 
     async def connect(self, token: str, address: str) -> socket.socket | Refused:
-        """See `Connect`."""
+        """Open a controller connection with the permissions of the session's user."""
         found = _handed(await self._ask(lambda number: Connect(number, token, address)))
         return socket.socket(fileno=found) if isinstance(found, int) else found
 
     async def read(self, token: str, kind: str, name: str) -> int | Refused:
-        """See `Read`. The descriptor is the caller's."""
+        """Open a root-only file. The caller must close the returned descriptor."""
         return _handed(await self._ask(lambda number: Read(number, token, kind, name)))
 
     async def register(self, token: str) -> int | Refused:
-        """See `AskRegister`. The descriptor is the caller's."""
+        """Return a descriptor for the JSON list of users and sessions. The caller must close it."""
         return _handed(await self._ask(lambda number: AskRegister(number, token)))
 
     async def end(self, token: str, kind: Literal["session", "token"], name: str) -> Refused | None:
-        """See `End`. None: it has ended."""
+        """Revoke a session or API token. Return None on success."""
         answer, _ = await self._ask(lambda number: End(number, token, kind, name))
         return answer if isinstance(answer, Refused) else None
 
     async def authority(self) -> int | Refused:
-        """See `ReadAuthority`. The descriptor is the caller's."""
+        """Open the cluster's CA certificate. The caller must close the returned descriptor."""
         return _handed(await self._ask(ReadAuthority))
 
     async def cluster_name(self) -> str:
-        """See `AskName`."""
         answer, _ = await self._ask(AskName)
         return answer.cluster if isinstance(answer, Named) else ""
 
@@ -125,7 +122,7 @@ class PrivilegedClient:
                 del self._waiting[number]
 
     async def _send(self, question: bytes) -> None:
-        """One after the other: the loop knows one who waits for room in a socket."""
+        """Send a request. Sends are serialised, because the event loop allows only one waiting writer per socket."""
         async with self._sending:
             if self.gone.is_set():
                 raise KeeperGone
@@ -150,7 +147,7 @@ class PrivilegedClient:
         if future is not None and not future.done():
             future.set_result((answer, descriptor))
         elif descriptor is not None:
-            os.close(descriptor)  # whoever asked has gone
+            os.close(descriptor)  # The request was cancelled.
 
     def _end(self) -> None:
         asyncio.get_running_loop().remove_reader(self._channel)
@@ -166,7 +163,7 @@ def _about_session(told: Told) -> LoggedIn | Refused:
 
 
 def _handed(told: Told) -> int | Refused:
-    """The descriptor that was asked for, or why there is none."""
+    """Return the descriptor that came with a reply, or the refusal."""
     answer, descriptor = told
     if isinstance(answer, Refused):
         return answer

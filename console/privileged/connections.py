@@ -1,4 +1,4 @@
-"""Connections to the controller that act for a user who is logged in, and that end when he no longer is."""
+"""Controller connections that act as a logged-in user and are closed when the session ends."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ from ipc.blocking import DaemonUnreachable, FramedSocket
 
 CONNECTIONS_MAX = 256
 PROGRAM = "console"
-"""How the CIB and the log name what users change by it."""
+"""The client name recorded in the CIB and the log for changes made through the console."""
 ANSWER_S = 10.0
 NAME_KEPT_S, NAME_WAIT_S = 10.0, 1.0
-"""Everybody may ask for the cluster's name: the controller is asked so seldom, and waited for so long."""
+"""The cache lifetime and timeout for the cluster name, which unauthenticated clients can request."""
 
 
 class Connections:
-    """What was handed out. The other process has the same sockets, so that ending one here ends it there."""
+    """Tracks the sockets passed to the web process. Shutting one down here also disconnects the web process."""
 
     def __init__(self, controller: Path) -> None:
         self._controller = controller
@@ -44,7 +44,7 @@ class Connections:
         self._naming = asyncio.Lock()
 
     async def cluster_name(self) -> str:
-        """As the controller has told it last; empty: it has none."""
+        """Return the cached cluster name, or "" if it is unknown or not set."""
         async with self._naming:
             if time.monotonic() - self._name_at > NAME_KEPT_S:
                 with suppress(ClientError, OSError):
@@ -53,7 +53,7 @@ class Connections:
         return self._name
 
     def _ask_name(self) -> str:
-        """Raises ClientError and OSError."""
+        """Query the controller for the cluster name. Raises ClientError or OSError."""
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connected:
             connected.settimeout(NAME_WAIT_S)
             connected.connect(str(self._controller))
@@ -62,7 +62,10 @@ class Connections:
         return pair.get("value", "") if pair is not None else ""
 
     async def make(self, session: LoginSession, address: str) -> socket.socket:
-        """A connection that can do what this user may, or see it, if the session only looks. Raises ClientError."""
+        """Open a connection with the user's permissions, limited to reads for a read-only session.
+
+        Raises ClientError.
+        """
         if len(self._given) >= CONNECTIONS_MAX:
             raise ClientError(exit_codes.TRY_AGAIN, f"{CONNECTIONS_MAX} connections are open, and there can't be more")
         connected = await asyncio.to_thread(self._connect, session.user, address)
@@ -75,7 +78,7 @@ class Connections:
         return connected
 
     def _connect(self, user: str, address: str) -> socket.socket:
-        """It takes up to ANSWER_S for each step."""
+        """Connect to the controller and switch to the user's identity. Each step can block for ANSWER_S."""
         connected = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         try:
             connected.settimeout(ANSWER_S)
@@ -95,14 +98,14 @@ class Connections:
         return connected
 
     def look(self, may_stay: Callable[[LoginSession], bool]) -> None:
-        """End those whose login does not hold any more, and forget those that have ended."""
+        """Shut down the connections of invalid sessions, and drop closed connections."""
         for session, connected in self._given:
             if not may_stay(session):
                 _end(connected)
         self._given = [(session, connected) for session, connected in self._given if not _is_over(connected)]
 
     def end_all(self) -> None:
-        """The other process is gone."""
+        """Close all connections after the web process has exited."""
         for _, connected in self._given:
             _end(connected)
             connected.close()
@@ -110,12 +113,12 @@ class Connections:
 
 
 def _end(connected: socket.socket) -> None:
-    with suppress(OSError):  # the controller was faster
+    with suppress(OSError):  # The controller has already closed the connection.
         connected.shutdown(socket.SHUT_RDWR)
 
 
 def _is_over(connected: socket.socket) -> bool:
-    """Whether either side has ended it; then it is closed."""
+    """Return whether either side has shut down a connection, and close the socket if so."""
     poll = select.poll()
     poll.register(connected, select.POLLRDHUP)
     over = bool(poll.poll(0))
@@ -124,14 +127,17 @@ def _is_over(connected: socket.socket) -> bool:
     return over
 
 
-# A connection to the controller by which nothing can be changed, whatever its user may do and whoever has it.
+# A proxy that makes a controller connection read-only, regardless of the user's permissions.
 
 
 _REFUSED = "this login is for looking only"
 
 
 async def pass_reading(outside: socket.socket, controller: socket.socket) -> None:
-    """Stand between both until either ends; what would change something is answered here. Closes both."""
+    """Forward read requests to the controller and reject all others.
+
+    Close both sockets when either side disconnects.
+    """
     near, far = await _connection(outside), await _connection(controller)
     passing = [asyncio.create_task(_pass_requests(near, far)), asyncio.create_task(_pass_answers(far, near))]
     try:
@@ -149,7 +155,7 @@ async def _connection(connected: socket.socket) -> unix.Connection:
 
 
 async def _pass_requests(near: unix.Connection, far: unix.Connection) -> None:
-    with suppress(MalformedClientMessage):  # then it ends
+    with suppress(MalformedClientMessage):  # A malformed request ends the connection.
         while (payload := await near.receive()) is not None:
             request = decode_request(payload)
             if only_reads(request):

@@ -1,8 +1,8 @@
-"""Who may log in to the console of this node, and who still is logged in.
+"""Creates and validates console sessions.
 
-These are the users who may use the cluster from other machines (`crm cluster remote`), their programs by tokens, and
-root by a word that `crm console open` prints on the node. A session rests on the password or token that it began with,
-or on such a word: it ends everywhere when that holds no more, and all sessions end when `console.key` is removed.
+Remote users (`crm cluster remote`) log in with a password, API clients with a token, and root with a one-time code from
+`crm console open`. A session ends on every node when its password or token becomes invalid. Removing `console.key` ends
+all sessions.
 """
 
 from __future__ import annotations
@@ -21,18 +21,18 @@ from crmd.remote_access.users import Password, RemoteUsers, without_token
 from ipc.whole_files import replace_file
 
 WORD_S = 60
-"""How long a word of `crm console open` lets somebody in."""
+"""The lifetime of a one-time code from `crm console open`."""
 WORDS_MAX = 20
 LEFT_MAX = 10_000
-"""So many sessions are known to have ended before their time."""
+"""The maximum number of revoked sessions to remember."""
 _WORD = "word"
-"""The proof of who came in by one."""
+"""The `proof` of a session that began with a one-time code."""
 _TOKEN = "token "
-"""Before the digest of a token: the proof of a program that has it."""
+"""The prefix of the `proof` of a session that began with an API token. The token's digest follows."""
 
 
 class People:
-    """Sessions and words. `directory`: where users and key are kept."""
+    """Manages sessions and one-time codes. `directory` holds the user file and the signing key."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
@@ -40,18 +40,21 @@ class People:
         self._users = RemoteUsers({}, {})
         self._key = b""
         self._words: dict[str, int] = {}
-        """Until when each one lets somebody in."""
+        """The expiry time of each one-time code."""
         self._left: dict[str, int] = {}
-        """Sessions that were logged out, with their last end."""
+        """The revoked sessions, each with its latest possible expiry time."""
 
     @property
     def users(self) -> RemoteUsers:
-        """Those of the file as it is now. Nobody where it is missing: root can always come in by a word."""
+        """Return the current remote users.
+
+        If the file is missing there are none, but root can still use a one-time code.
+        """
         self._look_at_files()
         return self._users
 
     def make_key(self) -> None:
-        """Where there is none, or one that others could read."""
+        """Create the signing key if it is missing or readable by other users."""
         self._look_at_files()
         if not self._key:
             self._key = secrets.token_bytes(KEY_BYTES)
@@ -59,22 +62,25 @@ class People:
             replace_file(self._directory / SESSIONS, self._key, 0o600)
 
     def new_word(self, now: int) -> str:
-        """Let somebody in as root, once, within WORD_S."""
+        """Return a one-time code that logs in as root within WORD_S seconds."""
         word = secrets.token_urlsafe(18)
         self._words = dict([*self._words.items(), (word, now + WORD_S)][-WORDS_MAX:])
         return word
 
     def enter(self, word: str, now: int, *, looks_only: bool = False) -> str | None:
-        """A session for whoever has the word, which is of no use from then on."""
+        """Consume a one-time code and return a signed root session, or None if the code is invalid."""
         known = next((each for each in self._words if secrets.compare_digest(each.encode(), word.encode())), "")
         return self._begin("root", _WORD, now, looks_only) if known and now < self._words.pop(known) else None
 
     def log_in(self, user: str, now: int, *, looks_only: bool = False) -> str:
-        """A session for whose password was right."""
+        """Return a signed session for a user whose password has been verified."""
         return self._begin(user, _proof(self.users.passwords[user]), now, looks_only)
 
     def use_token(self, secret: str, now: int) -> str | None:
-        """A session for a program that has a token. It is as old as that: no password was given since."""
+        """Return a signed session for a valid API token, otherwise None.
+
+        The token's creation time counts as the login time.
+        """
         digest = hashlib.sha256(secret.encode()).hexdigest()
         known = self.users.token(digest, now)
         if known is None:
@@ -87,41 +93,41 @@ class People:
         return sign(session, self._key)
 
     def switched(self, session: LoginSession, *, looks_only: bool) -> str | None:
-        """The same session with or without orders. None: a token says itself what it is for."""
+        """Sign a session again with a new read-only setting. Return None for an API token, whose setting is fixed."""
         if is_of_token(session):
             return None
         return sign(msgspec.structs.replace(session, looks_only=looks_only), self._key)
 
     def holds(self, token: str, now: int) -> LoginSession | None:
-        """The session, if it still holds."""
+        """Return the session in a signed token if it is still valid."""
         self._look_at_files()
         session = read(token, self._key, now) if self._key else None
         return session if session is not None and self._is_in(session) else None
 
     def has_left(self, token: str, now: int) -> bool:
-        """Whether it would still hold, had nobody ended it."""
+        """Return whether an unexpired session has been revoked."""
         session = read(token, self._key, now) if self._key else None
         return session is not None and session.id in self._left
 
     def longer(self, session: LoginSession, now: int) -> str:
-        """What the browser is to keep instead, where it is time for that; else nothing."""
+        """Return a renewed session token if renewal is due, otherwise an empty string."""
         later = renewed(session, now)
         return sign(later, self._key) if later is not None else ""
 
     def leave(self, session: str, now: int) -> None:
-        """End a session; on this node, for as long as this process lives, its token is of no use any more."""
+        """Revoke a session on this node. Revocations are kept only in memory."""
         self._left = {each: end for each, end in self._left.items() if end > now} | {session: now + VALID_S}
         for old in list(self._left)[:-LEFT_MAX]:
             del self._left[old]
 
     def owner_of_token(self, name: str) -> str | None:
-        """Whose token it is; `name`: the beginning of its digest, as a register has it."""
+        """Return the owner of the API token whose digest starts with `name`."""
         digest = self._token(name)
         return self.users.tokens[digest].user if digest else None
 
     def revoke(self, name: str) -> None:
-        """Let a token hold no more. Raises OSError."""
-        path, errors = self._directory / USERS, "surrogateescape"  # what somebody else has written there stays as it is
+        """Remove an API token from the user file. Raises OSError."""
+        path, errors = self._directory / USERS, "surrogateescape"  # Preserve invalid UTF-8 in other lines.
         text = without_token(path.read_text(encoding="utf-8", errors=errors), self._token(name))
         replace_file(path, text.encode(errors=errors), 0o600)
 
@@ -130,7 +136,7 @@ class People:
         return found[0] if len(found) == 1 and name else ""
 
     def may_stay(self, session: LoginSession) -> bool:
-        """Whether what was begun for a session may go on."""
+        """Return whether a session's open connections may remain open."""
         self._look_at_files()
         return self._is_in(session)
 
@@ -150,7 +156,7 @@ class People:
         return password is not None and secrets.compare_digest(_proof(password), session.proof)
 
     def _look_at_files(self) -> None:
-        """Take over what was changed."""
+        """Reload the users and the signing key if their files have changed."""
         now = [_stamp_of(self._directory / name) for name in (USERS, SESSIONS)]
         if now == self._stamp:
             return
@@ -167,7 +173,7 @@ class People:
 
 
 def is_of_token(session: LoginSession) -> bool:
-    """Whether a program began it by a token."""
+    """Return whether a session began with an API token."""
     return session.proof.startswith(_TOKEN)
 
 
@@ -180,5 +186,5 @@ def _stamp_of(path: Path) -> tuple[int, int, int]:
 
 
 def _proof(password: Password) -> str:
-    """Another one for each password, and of no use to find it."""
+    """Return a fingerprint that changes with the password but does not help to recover it."""
     return hashlib.sha256(repr(password.cost).encode() + password.salt + password.digest).hexdigest()

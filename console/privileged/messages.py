@@ -1,4 +1,4 @@
-"""What the process without rights asks the privileged process, and what it is told: one datagram each way."""
+"""The protocol between the web process and the privileged process. Each request and reply is one datagram."""
 
 from __future__ import annotations
 
@@ -7,33 +7,33 @@ from typing import Literal
 import msgspec
 
 BYTES_MAX = 16 * 1024
-"""Of one message."""
+"""The maximum size of a message."""
 
 
 class Enter(msgspec.Struct, frozen=True, tag=True):
-    """Somebody has the word of a one-time address. Answered with LoggedIn or Refused."""
+    """A request to log in with a one-time code. The reply is LoggedIn or Refused."""
 
     id: int
     word: str
     address: str
-    """Of the browser; for the log, and to slow down who guesses."""
+    """The client address, used for logging and rate limiting."""
     looks_only: bool = False
-    """How the session begins."""
+    """Whether the session starts in read-only mode."""
 
 
 class LogIn(msgspec.Struct, frozen=True, tag=True):
-    """Somebody has a password. Answered with LoggedIn or Refused."""
+    """A request to log in with a password. The reply is LoggedIn or Refused."""
 
     id: int
     user: str
     password: str
     address: str
     looks_only: bool = False
-    """How the session begins."""
+    """Whether the session starts in read-only mode."""
 
 
 class UseToken(msgspec.Struct, frozen=True, tag=True):
-    """A program has a token. Answered with LoggedIn or Refused."""
+    """A request to log in with an API token. The reply is LoggedIn or Refused."""
 
     id: int
     secret: str
@@ -41,7 +41,7 @@ class UseToken(msgspec.Struct, frozen=True, tag=True):
 
 
 class Switch(msgspec.Struct, frozen=True, tag=True):
-    """Somebody puts orders out of his reach, or takes that back. Answered with LoggedIn or Refused."""
+    """A request to turn read-only mode on or off. The reply is LoggedIn or Refused."""
 
     id: int
     token: str
@@ -49,21 +49,21 @@ class Switch(msgspec.Struct, frozen=True, tag=True):
 
 
 class Check(msgspec.Struct, frozen=True, tag=True):
-    """Whether a session holds. Answered with LoggedIn or Refused."""
+    """A request to validate a session. The reply is LoggedIn or Refused."""
 
     id: int
     token: str
 
 
 class LogOut(msgspec.Struct, frozen=True, tag=True):
-    """A session is to hold no more. Answered with Refused."""
+    """A request to end a session. The reply is always Refused, because the session is then invalid."""
 
     id: int
     token: str
 
 
 class Connect(msgspec.Struct, frozen=True, tag=True):
-    """A connection to the controller that acts for whose session it is. Answered with Connected or Refused."""
+    """A request for a controller connection as the session's user. The reply is Connected or Refused."""
 
     id: int
     token: str
@@ -71,9 +71,9 @@ class Connect(msgspec.Struct, frozen=True, tag=True):
 
 
 class Read(msgspec.Struct, frozen=True, tag=True):
-    """What only root may read of this node, for whose session it is. Answered with Opened or Refused.
+    """A request to open a root-only file. The reply is Opened or Refused.
 
-    `kind` and `name`: see `root_files`.
+    `RootFiles.open` defines `kind` and `name`.
     """
 
     id: int
@@ -83,26 +83,26 @@ class Read(msgspec.Struct, frozen=True, tag=True):
 
 
 class ReadAuthority(msgspec.Struct, frozen=True, tag=True):
-    """The certificate by which the consoles of other nodes are known. It is public. Answered with Opened or Refused."""
+    """A request for the public CA certificate that authenticates other consoles. The reply is Opened or Refused."""
 
     id: int
 
 
 class AskName(msgspec.Struct, frozen=True, tag=True):
-    """What the cluster is called, for the page on which people log in. Answered with Named."""
+    """A request for the cluster name to show on the login page. The reply is Named."""
 
     id: int
 
 
 class AskRegister(msgspec.Struct, frozen=True, tag=True):
-    """Who can get in, and who is in. Answered with Opened, of a `register.AccessRegister` as JSON, or Refused."""
+    """A request for the users and sessions. The reply is Opened, with an `AccessRegister` as JSON, or Refused."""
 
     id: int
     token: str
 
 
 class End(msgspec.Struct, frozen=True, tag=True):
-    """A session or a token is to hold no more. Answered with Ended or Refused."""
+    """A request to revoke a session or API token. The reply is Ended or Refused."""
 
     id: int
     token: str
@@ -111,57 +111,58 @@ class End(msgspec.Struct, frozen=True, tag=True):
 
 
 class LoggedIn(msgspec.Struct, frozen=True, tag=True):
-    """A session that holds."""
+    """The reply that describes a valid session."""
 
     id: int
     user: str
     token: str = ""
-    """What the browser is to keep from now on; empty: what it has."""
+    """The new session cookie. Empty if the current one remains in use."""
     at: int = 1
-    """When the password or the word was given, in seconds since the epoch."""
+    """The time of authentication in seconds since the epoch."""
     looks_only: bool = False
-    """It gives no orders."""
+    """Whether the session is read-only."""
     is_program: bool = False
-    """It came by a token."""
+    """Whether the session began with an API token."""
     session: str = ""
-    """Its name, the same for as long as it lasts, and of no use to get in."""
+    """The session ID, which stays the same across renewals and is not a credential."""
 
 
 class Connected(msgspec.Struct, frozen=True, tag=True):
-    """The connected socket comes with it."""
+    """The reply that carries a connected controller socket."""
 
     id: int
 
 
 class Opened(msgspec.Struct, frozen=True, tag=True):
-    """A descriptor for reading comes with it."""
+    """The reply that carries a read-only file descriptor."""
 
     id: int
 
 
 class Ended(msgspec.Struct, frozen=True, tag=True):
-    """It does not hold any more."""
+    """The reply that confirms a revocation."""
 
     id: int
 
 
 class Named(msgspec.Struct, frozen=True, tag=True):
-    """As cluster-name says it; empty: it has none, or has not told it."""
+    """The reply with the cluster name, which is empty if it is unknown or not set."""
 
     id: int
     cluster: str
 
 
 class Refused(msgspec.Struct, frozen=True, tag=True):
-    """It is not so, and why."""
+    """The reply that rejects a request, with the reason."""
 
     id: int
     text: str
     reason: Literal["login", "ended", "wait", "cluster", "rights", "missing"] = "login"
-    """One has to log in, was logged out, has to wait first, the cluster does not answer, the user may not, or it is not
-    there."""
+    """One of login (not authenticated), ended (revoked), wait (rate limited), cluster (controller unavailable), rights
+    (permission denied) and missing (not found).
+    """
     wait_s: int = 0
-    """After so long it can be tried again."""
+    """The number of seconds to wait before retrying."""
 
 
 Question = (

@@ -1,4 +1,4 @@
-"""Which other clusters the console lists: a line for each in a file that root writes."""
+"""Parses the file in which root lists other clusters for the console to display."""
 
 from __future__ import annotations
 
@@ -16,18 +16,21 @@ _EXPECTED = "expected NAME https://HOST:PORT[,…] TOKEN [CA-FILE]"
 
 
 class OtherCluster(Struct, frozen=True):
-    """One line."""
+    """The connection settings for another cluster."""
 
     name: str
     addresses: tuple[str, ...]
-    """Of the consoles of some of its nodes."""
+    """The console URLs of some of the cluster's nodes."""
     token: str
     authority: str
-    """The certificate of its CA as PEM; empty: those that this machine trusts."""
+    """The cluster's CA certificate as PEM. If it is empty, the system trust store is used."""
 
 
 def other_clusters(file: Path) -> list[OtherCluster]:
-    """None without the file. Raises ValueError, which names file and line and never a token."""
+    """Return the listed clusters, or an empty list if the file is missing.
+
+    A ValueError names the file and line, but never a token.
+    """
     try:
         lines = text_of(file.read_bytes(), str(file)).splitlines()
     except FileNotFoundError:

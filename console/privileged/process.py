@@ -1,6 +1,6 @@
-"""The process that has rights, and the one that has none and answers browsers.
+"""The main loop of the privileged process, which supervises the web process.
 
-The first opens the port and gives it away; it starts the other one again when that ends, or needs another certificate.
+It passes the listening socket to the web process, and restarts that process when it exits or the certificate changes.
 """
 
 from __future__ import annotations
@@ -32,19 +32,19 @@ from ipc.unix import Listener
 from manage.certificates import NotSigned, fingerprint, names_and_end
 
 LOOK_S = 2.0
-"""How often it is looked at who may stay,"""
+"""The interval between checks for connections whose session has ended."""
 CERTIFICATE_S = 60.0
-"""and whether the certificate is still the right one."""
+"""The interval between checks for a changed or expiring certificate."""
 PAUSE_S = 1.0
-"""Before the other process is started again."""
+"""The delay before the web process is restarted."""
 _SERVICE = "console.service"
 
 
 class PrivilegedProcess:
-    """Owns the port, the certificate, and the process without rights."""
+    """Owns the listening socket, the certificate and the web process."""
 
     def __init__(self, directories: NodeDirectories, listener: socket.socket, serving: Serving) -> None:
-        """Raises UnusableFile where there is no certificate and none can be made, and OSError."""
+        """Load or create the keys and open the control socket. Raises UnusableFile or OSError."""
         self._directories = directories
         self._listener = listener
         self._serving = serving
@@ -53,14 +53,17 @@ class PrivilegedProcess:
         self._questions = SocketQuestions(self._people, self._connections, directories, say, self._shown)
         self._names = names_of_node(self._serving.node)
         self._trouble = ""
-        """What was said last of the certificate for other nodes."""
+        """The last logged error about the certificate for other nodes."""
         self._pem, self._pem_for_nodes = self._certificates()
         self._people.make_key()
         self._memory = os.memfd_create("orders")
         self._local = listen(directories.console_socket)
 
     def _certificates(self) -> tuple[bytes, bytes]:
-        """What browsers see, and what other nodes see, who trust the cluster's CA alone. Raises UnusableFile."""
+        """Return the certificates for browsers and for other nodes, which trust only the cluster's CA.
+
+        Raises UnusableFile.
+        """
         places = self._directories
         if (places.config / OWN).exists():
             names = [socket.gethostname(), self._serving.node]  # Other nodes check no address.
@@ -69,14 +72,14 @@ class PrivilegedProcess:
         pem = certificate(places.config / OWN, places.state / MADE, places.remote, names)
         try:
             return pem, made_certificate(places.state / MADE, places.remote, names)
-        except UnusableFile as error:  # without it all goes on, but for what other nodes ask
+        except UnusableFile as error:  # Only requests from other nodes depend on this certificate.
             if str(error) != self._trouble:
                 say(Note("warning", "console.certificate", f"other nodes can't know this one: {error}"))
             self._trouble = str(error)
             return pem, pem
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Run and restart the web process until cancelled."""
         await tell(self._local, self._about, lambda: self._people.new_word(int(time.time())))
         looking = asyncio.create_task(self._look())
         try:
@@ -94,7 +97,7 @@ class PrivilegedProcess:
         return Console([f"https://{host}:{port}" for host in hosts], fingerprint(self._pem))
 
     def _shown(self) -> Certificate | None:
-        """What browsers see now, for people."""
+        """Return the details of the current certificate for display."""
         try:
             names, ends = names_and_end(self._pem)
             own = (self._directories.config / OWN).exists()
@@ -108,7 +111,7 @@ class PrivilegedProcess:
             self._connections.look(self._people.may_stay)
 
     async def _serve(self) -> None:
-        """One life of the other process: until it ends, stops asking, or needs another certificate."""
+        """Run one web process until it exits, closes its channel or needs a new certificate."""
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with ours:
             with theirs, _in_memory(self._pem) as pem, _in_memory(self._pem_for_nodes) as other:
@@ -126,7 +129,7 @@ class PrivilegedProcess:
                 await process.wait()
 
     async def _start(self, handed: Handed) -> asyncio.subprocess.Process:
-        """It gets nothing but these descriptors, and gives up all rights before it reads anything from outside."""
+        """Start the web process with only these descriptors. It drops privileges before reading any network input."""
         command, environment = module_command(_SERVICE)
         return await asyncio.create_subprocess_exec(
             *command, *(msgspec.json.encode(each).decode() for each in (handed, self._serving)),
@@ -135,7 +138,7 @@ class PrivilegedProcess:
         )  # fmt: skip
 
     def _needs_other_certificate(self) -> bool:
-        """Whether it was renewed or replaced. One that can't be used changes nothing."""
+        """Reload the certificates and return whether they changed. An unusable certificate is logged and ignored."""
         try:
             self._names = names_of_node(self._serving.node)
             pem, for_nodes = self._certificates()
@@ -154,7 +157,7 @@ class PrivilegedProcess:
 
 @contextmanager
 def _in_memory(pem: bytes) -> Iterator[int]:
-    """A file that only this process and those that are given it have."""
+    """Yield the descriptor of an anonymous in-memory file that contains `pem`."""
     descriptor = os.memfd_create("certificate")
     try:
         os.write(descriptor, pem)
@@ -170,24 +173,23 @@ def say(note: Note) -> None:
     sys.stderr.flush()
 
 
-# What root on this node is told: the addresses of the console, and one that lets him in once.
-#
-# One line is asked, `status` or `open`, and one of JSON is the answer.
+# The control socket, through which root gets the console's URLs and one-time login codes. The request is one line,
+# `status` or `open`. The reply is one line of JSON.
 
 
 class Console(msgspec.Struct, frozen=True):
-    """A console that runs."""
+    """The status of a running console, as reported on its control socket."""
 
     addresses: list[str]
-    """By which browsers reach it: the one with the node's name first."""
+    """The console's URLs, starting with the one that uses the host name."""
     fingerprint: str
-    """SHA-256 of its certificate."""
+    """The SHA-256 fingerprint of the certificate."""
     word: str = ""
-    """What lets a browser in once, behind /enter/."""
+    """The one-time login code, to be appended to /enter/."""
 
 
 async def tell(listener: socket.socket, console: Callable[[], Console], new_word: Callable[[], str]) -> Listener:
-    """Answer at the socket of `listen`."""
+    """Start serving `status` and `open` requests on the control socket."""
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
@@ -199,7 +201,7 @@ async def tell(listener: socket.socket, console: Callable[[], Console], new_word
                 writer.write(msgspec.json.encode(found) + b"\n")
                 await writer.drain()
         except (OSError, ValueError, TimeoutError):
-            pass  # whoever asked is gone, or asked nothing
+            pass  # The client disconnected or sent no valid request.
         finally:
             writer.close()
 
@@ -207,7 +209,7 @@ async def tell(listener: socket.socket, console: Callable[[], Console], new_word
 
 
 def listen(path: Path) -> socket.socket:
-    """A socket that only root can use. Raises OSError."""
+    """Create the control socket, accessible only to its owner. Raises OSError."""
     make_directory(path.parent, 0o755)
     path.unlink(missing_ok=True)
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)

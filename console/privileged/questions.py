@@ -1,4 +1,4 @@
-"""Answers the process without rights, and believes nothing that it says beyond what it can show."""
+"""Handles requests from the web process, which is untrusted and must present credentials."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ from ipc.note import Level, Note
 from ipc.units import Milliseconds
 
 QUESTIONS_MAX = 100
-"""So many are answered at the same time."""
+"""The maximum number of requests handled concurrently."""
 _decode_question: Callable[[bytes], Question] = msgpack_decoder(Question)
 _WRONG = "The user or the password is wrong"
 _USED = "This address was used already, or is too old"
@@ -47,7 +47,7 @@ _OLD_TOKEN = "This token does not hold: it has ended, was revoked, or its user i
 
 
 class SocketQuestions:
-    """What is asked over one socket."""
+    """Dispatches the web process's requests and rate-limits logins."""
 
     def __init__(
         self,
@@ -67,7 +67,7 @@ class SocketQuestions:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def answer(self, channel: socket.socket) -> None:
-        """Until the other side is gone, or talks nonsense."""
+        """Serve requests until the web process disconnects or sends a malformed message."""
         loop = asyncio.get_running_loop()
         channel.setblocking(False)
         while data := await loop.sock_recv(channel, BYTES_MAX):
@@ -90,7 +90,7 @@ class SocketQuestions:
             os.close(descriptor)
 
     async def _answer(self, question: Question) -> tuple[Answer, int | None]:
-        """With what comes along."""
+        """Return the reply to a request and the descriptor to send with it, if any."""
         now = int(time.time())
         match question:
             case Enter():
@@ -131,8 +131,11 @@ class SocketQuestions:
         return self._logged_in(asked.id, token, asked.address, now)
 
     def _use_token(self, asked: UseToken, now: int) -> LoggedIn | Refused:
-        """A wrong one does not count as an attempt: nobody guesses it, and a program that goes on with an old one would
-        lock out the people behind its address."""
+        """Log in with an API token.
+
+        Failures do not count towards the rate limit. Tokens cannot be guessed, and a client that retries an old token
+        would lock out other users at its address.
+        """
         token = self._people.use_token(asked.secret, now)
         session = self._people.holds(token, now) if token is not None else None
         if token is None or session is None:
@@ -145,16 +148,16 @@ class SocketQuestions:
 
     def _logged_in(self, number: int, token: str, address: str, now: int) -> LoggedIn | Refused:
         session = self._people.holds(token, now)
-        if session is None:  # the users changed at this moment
+        if session is None:  # The user file has just changed.
             return Refused(number, _WRONG)
         self._limits.logged_in(_block(address), session.user)
-        self._limits.logged_out(session.user)  # only connections of another kind are counted there
+        self._limits.logged_out(session.user)  # The per-user connection limit does not apply to console sessions.
         text = f"{session.user} logged in"
         self._say("notice", "console.logged_in", text, session=session.id, address=address)
         return self._known.logged_in(number, session, token, address)
 
     def _attempt(self, address: str) -> None:
-        """It counts as a wrong one until it was right: many at once are no way around the limit."""
+        """Count a login attempt as failed until it succeeds, so that parallel attempts cannot bypass the limit."""
         self._limits.refused(_block(address), _now_ms())
 
     def _wait_s(self, address: str) -> int:
@@ -175,12 +178,12 @@ def _send(channel: socket.socket, answer: Answer, descriptor: int | None) -> Non
     try:
         socket.send_fds(channel, [msgspec.msgpack.encode(answer)], descriptors)
     except OSError:
-        with suppress(OSError):  # it does not read, or is gone: the conversation is over
+        with suppress(OSError):  # The web process has exited or stopped reading.
             channel.shutdown(socket.SHUT_RDWR)
 
 
 def _block(address: str) -> str:
-    """What counts as one address; whatever else is said for one counts together."""
+    """Return the address block used for rate limiting. All invalid addresses share one block."""
     try:
         return block_of(address)
     except ValueError:

@@ -1,7 +1,7 @@
-"""What only root may read on a node, and whoever may read the whole CIB reads in the console: logs and old documents.
+"""Opens root-only logs and CIB archives for users who may read the whole CIB.
 
-A name is that of a regular file right in its directory, as `list` tells it; nothing else is opened, and no link is
-followed. What the console itself wrote has no file: it comes from the journal.
+Only regular files with an expected name in a known directory are opened, and symbolic links are not followed. The
+console's own log comes from the systemd journal.
 """
 
 from __future__ import annotations
@@ -23,40 +23,41 @@ from ipc.directories import NodeDirectories
 from manage.history.source import INPUTS, log_of
 
 LIST = "list"
-"""The kind that tells the names of another one."""
+"""The pseudo-kind that lists the files of another kind."""
 CONSOLE, JOURNAL = "console", "journal"
-"""The kind of what the console itself wrote, and the only name there."""
+"""The kind and name that select the console's journal."""
 JOURNAL_HOLDS_S = 5.0
 _ROTATED = r"(?:[.-]\d[\d-]*)?(?:\.(?:gz|bz2|xz))?"
 _INPUT = re.compile(r"pe-(?:input|warn|error)-\d+(?:\.(?:bz2|gz|xz))?")
 
 
 class ListedFile(msgspec.Struct, frozen=True):
-    """One file, as a list tells of it."""
+    """One entry in a file listing."""
 
     name: str
     size: int
     changed_at: int
-    """In seconds since the epoch."""
+    """The modification time in seconds since the epoch."""
 
 
 class NoSuchFile(Exception):
-    """There is nothing of this kind and name; the text says what was expected."""
+    """Raised when the requested file is unknown or unreadable."""
 
 
 class RootFiles:
-    """The files of one node."""
+    """Provides read access to this node's root-only history files."""
 
     def __init__(self, directories: NodeDirectories) -> None:
         self._directories = directories
         self._said = float("-inf"), b""
-        """What the journal had, and when it was read."""
+        """The time and content of the last journal read."""
 
     def open(self, kind: str, name: str) -> int:
-        """A descriptor for reading. Raises NoSuchFile.
+        """Return a read-only descriptor. Raises NoSuchFile.
 
-        Of `log`, `input` and `archive` it is the file of that name, of `console` the journal; of `list` it is a JSON
-        array of `ListedFile`, the newest first, of the kind that is named; of `clusters` one of `OtherCluster`.
+        The kinds `log`, `input` and `archive` open the named file, and `console` opens the journal. `list` returns a
+        JSON array of `ListedFile` for the kind in `name`, newest first. `clusters` returns a JSON array of
+        `OtherCluster`.
         """
         if kind == LIST:
             return in_memory(msgspec.json.encode(sorted(self._all(name), key=lambda each: -each.changed_at)))
@@ -76,7 +77,7 @@ class RootFiles:
         return descriptor
 
     def _journal(self) -> int:
-        """Many pages may ask for it at once, and each time another program would be run. Raises NoSuchFile."""
+        """Return a descriptor for the journal, which is cached briefly to limit journalctl runs. Raises NoSuchFile."""
         read_at, said = self._said
         if time.monotonic() - read_at > JOURNAL_HOLDS_S:
             try:
@@ -87,7 +88,7 @@ class RootFiles:
         return in_memory(said)
 
     def _place(self, kind: str) -> tuple[Path, re.Pattern[str]]:
-        """The directory of a kind, and what names it has there. Raises NoSuchFile."""
+        """Return the directory and file name pattern for a kind of file. Raises NoSuchFile."""
         places = self._directories
         match kind:
             case "log":
@@ -109,13 +110,13 @@ class RootFiles:
                         status = entry.stat(follow_symlinks=False)
                         yield ListedFile(entry.name, status.st_size, int(status.st_mtime))
         except FileNotFoundError:
-            return  # nothing was kept yet, or it was removed at this moment
+            return  # Nothing has been saved yet, or the file has just been removed.
         except OSError as error:
             raise NoSuchFile(f"{directory} can't be read: {error.strerror}") from None
 
 
 def _open(directory: Path, name: str) -> int | None:
-    """A regular file. What else may have that name is neither waited for nor followed."""
+    """Open a regular file without blocking or following symbolic links. Return None for anything else."""
     try:
         descriptor = os.open(directory / name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError:
@@ -127,7 +128,7 @@ def _open(directory: Path, name: str) -> int | None:
 
 
 def in_memory(content: bytes) -> int:
-    """A file without a name, to be read from its beginning."""
+    """Return a read-only descriptor for an anonymous file that holds `content`."""
     written = os.memfd_create("list")
     try:
         with open(written, "wb", closefd=False) as file:
@@ -137,17 +138,17 @@ def in_memory(content: bytes) -> int:
         os.close(written)
 
 
-# What this node's console wrote to the journal of systemd: who logged in, and which orders he gave.
+# The console's systemd journal, which records logins and actions.
 
 
 _UNIT = "pacekeeper-console.service"
 JOURNAL_LINES_MAX = 20_000
-"""The newest ones."""
+"""The number of most recent journal lines to read."""
 JOURNAL_ANSWER_S_MAX = 5.0
 
 
 def _journal_lines() -> bytes:
-    """The lines, each with its time. Raises OSError where there is no journal, or it does not answer."""
+    """Return the console's journal lines with timestamps. Raise OSError if journalctl fails or times out."""
     command = ["journalctl", "--quiet", "--no-pager", "-o", "short-iso-precise"]
     command += ["-n", str(JOURNAL_LINES_MAX), "-u", _UNIT]
     try:

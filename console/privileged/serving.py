@@ -1,4 +1,4 @@
-"""What the process without rights is told when it is started, as JSON in its command line."""
+"""The startup settings of the web process, passed as JSON on its command line."""
 
 from __future__ import annotations
 
@@ -11,47 +11,47 @@ _PATH = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+")
 
 
 class Handed(msgspec.Struct, frozen=True):
-    """Descriptors that it inherits."""
+    """The file descriptors that the web process inherits."""
 
     channel: int
-    """Over which it asks the privileged process."""
+    """The socket for requests to the privileged process."""
     port: int
     certificate: int
     for_nodes: int
-    """The certificate by which other nodes know this one; browsers may see another one."""
+    """The certificate presented to other nodes, which may differ from the one for browsers."""
     memory: int
-    """A file without a name. What it remembers of orders from one life to the next is there, and on no disk."""
+    """An anonymous in-memory file that preserves jobs across restarts of the web process."""
 
 
 class Serving(msgspec.Struct, frozen=True):
-    """Who it becomes, and how it is reached."""
+    """The account and network settings of the web process."""
 
     uid: int
     gid: int
     node: str
-    """What the cluster calls this machine."""
+    """This node's name in the cluster."""
     proxy: str = ""
-    """The address that is believed when it says for whom it asks; empty: none."""
+    """The address of the trusted reverse proxy, if any."""
     path: str = ""
-    """Below which a proxy has the console; empty: it has a name of its own."""
+    """The URL prefix under which the proxy serves the console, if any."""
     addresses: dict[str, str] = {}
-    """Of nodes whose names do not lead to their consoles."""
+    """The console addresses of nodes whose names do not resolve."""
 
 
 def proxy_of(text: str) -> str:
-    """An address as it is given. Raises ValueError."""
+    """Parse the IP address of `--behind`. Raises ValueError."""
     return str(ip_address(text))
 
 
 def path_of(text: str) -> str:
-    """A path as it is given. Raises ValueError."""
+    """Validate the URL prefix of `--at`. Raises ValueError."""
     if _PATH.fullmatch(text) is None:
         raise ValueError(f"'{text}' is no path: expected one like /ha")
     return text
 
 
 def peer_of(text: str) -> tuple[str, str]:
-    """A node and its address, given as NODE=ADDRESS. Raises ValueError."""
+    """Parse the NODE=ADDRESS argument of `--peer`. Raises ValueError."""
     node, _, address = text.rpartition("=")
     if not node:
         raise ValueError(f"expected NODE=ADDRESS, found '{text}'")

@@ -1,4 +1,4 @@
-"""What is done for somebody whose session holds."""
+"""Handles the privileged requests that require a valid session."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ from ipc.note import Note
 
 Question = Check | Switch | LogOut | Connect | Read | AskRegister | End
 Told = tuple[Answer, int | None]
-"""An answer, and the descriptor that goes with it."""
+"""A reply and the file descriptor to send with it, if any."""
 NO_SESSION = "Nobody is logged in"
 _FIXED = "What a token is for was said when it was made"
 _HIDDEN = "logs and old documents are for those who may read the whole configuration"
@@ -52,7 +52,7 @@ _NO_CIB = "this node has no configuration that says who may read it"
 
 
 class SessionAnswers:
-    """Answers about sessions, and for them."""
+    """Authorises and performs requests on behalf of logged-in users."""
 
     def __init__(
         self,
@@ -66,13 +66,13 @@ class SessionAnswers:
         self._library, self._rights, self._presence = RootFiles(directories), ReadRights(directories), Presence()
 
     def logged_in(self, number: int, session: LoginSession, token: str, address: str = "") -> LoggedIn:
-        """The answer that somebody is in."""
+        """Record activity in a session and return its LoggedIn reply."""
         program = is_of_token(session)
         self._presence.note(session, program=program, address=address)
         return LoggedIn(number, session.user, token, session.began, session.looks_only, program, session.id)
 
     async def answer(self, asked: Question, now: int) -> Told:
-        """What he asks for, if his session holds."""
+        """Validate the session, then perform the request."""
         session = self._people.holds(asked.token, now)
         if session is None:
             return Refused(asked.id, NO_SESSION, "ended" if self._people.has_left(asked.token, now) else "login"), None
@@ -128,8 +128,9 @@ class SessionAnswers:
             return False
 
     async def _end(self, asked: End, session: LoginSession, now: int) -> Ended | Refused:
-        """A session or a token: one's own, or anybody's for who may change the access lists. Nothing is made here that
-        lets somebody in: whoever has broken into the process that asks can shut out, and not come back later.
+        """Revoke a session or token. Revoking another user's requires write access to the ACLs.
+
+        No request creates credentials, so a compromised web process can lock users out but cannot gain lasting access.
         """
         if session.looks_only and asked.name != session.id:
             return Refused(asked.id, _LOOKS_ONLY, "rights")
@@ -137,7 +138,7 @@ class SessionAnswers:
         owner = self._presence.user_of(asked.name) if of_session else self._people.owner_of_token(asked.name)
         if owner != session.user and not await self._manages(session.user):
             return Refused(asked.id, _NOT_HIS, "rights")
-        if of_session:  # one that this node has not seen may come yet
+        if of_session:  # Revoke unknown sessions too, because they may reach this node later.
             self._end_session(asked.name, owner or "somebody", now, by=session.user)
             return Ended(asked.id)
         if owner is None:
@@ -157,16 +158,16 @@ class SessionAnswers:
         self._note(Note("notice", "console.logged_out", text, {"session": name}))
 
 
-# Who may read the whole CIB, and with it what a node has kept of it: logs, decisions, earlier versions.
+# Access to logs, scheduler inputs and CIB archives requires read access to the whole CIB.
 
 
 HOLDS_S = 2.0
-"""So long an answer is good for the next question: as long as a login may go on that has ended."""
+"""How long a permission check is cached. It equals the delay before a revoked session's connections close."""
 _ANSWER_S = 10.0
 
 
 class Unknown(Exception):
-    """There is no CIB on this node that would say it."""
+    """Raised when this node has no CIB against which to check permissions."""
 
 
 class _Allowed(NamedTuple):
@@ -175,19 +176,19 @@ class _Allowed(NamedTuple):
 
 
 class ReadRights:
-    """What the access lists of the CIB in force say. Each question may take seconds."""
+    """Checks users' permissions against the current ACLs. A check can block for seconds."""
 
     def __init__(self, directories: NodeDirectories) -> None:
         self._directories = directories
         self._told: dict[str, tuple[float, _Allowed]] = {}
-        """What was found last for each user, and until when it holds."""
+        """The expiry time and cached permissions of each user."""
 
     def reads_all(self, user: str) -> bool:
-        """Whether nothing that could stand in the CIB is hidden from a user. Raises Unknown."""
+        """Return whether a user may read the whole CIB. Raises `Unknown`."""
         return self._of(user).reads_all
 
     def manages(self, user: str) -> bool:
-        """Whether a user may say what others may. Raises Unknown."""
+        """Return whether a user may change the ACLs. Raises `Unknown`."""
         return self._of(user).manages
 
     def _of(self, user: str) -> _Allowed:
@@ -203,7 +204,10 @@ class ReadRights:
         return self._told[user][1]
 
     def _in_force(self) -> Iterator[Document]:
-        """The cluster's document; while it does not run here, each one on disk that can be the last. Raises Unknown."""
+        """Yield the live CIB or, if the cluster is down, every copy on disk that could be the newest.
+
+        Raises `Unknown`.
+        """
         try:
             with Client.connect(self._directories, _ANSWER_S) as client:
                 found = [client.query()]

@@ -1,4 +1,4 @@
-"""Sessions that any node of the cluster can check: what is signed is kept by the browser (pure)."""
+"""Signed session cookies that any node of the cluster can verify. This module performs no I/O."""
 
 from __future__ import annotations
 
@@ -9,37 +9,37 @@ import hmac
 import msgspec
 
 VALID_S = 12 * 3600
-"""Without use; in use a session is renewed."""
+"""The idle timeout of a session."""
 RENEWED_S = 3600
-"""So old is what is signed anew."""
+"""The age at which a session cookie is renewed on use."""
 TOKEN_CHARACTERS_MAX = 1024
 KEY_BYTES = 32
 
 
 class LoginSession(msgspec.Struct, frozen=True, array_like=True):
-    """Somebody who has logged in. Times in seconds since the epoch."""
+    """The content of a session cookie. Times are in seconds since the epoch."""
 
     user: str
     proof: str
-    """What the login rests on, and ends with: see `logins`."""
+    """A fingerprint of the credential used to log in. The session ends when that credential becomes invalid."""
     id: str
-    """The same for as long as it is renewed."""
+    """The session ID, which stays the same across renewals."""
     signed: int
     ends: int
     began: int = 1
-    """When the password or the word was given. Long ago, where an earlier version signed it."""
+    """The time of authentication. Cookies from versions without this field count as old logins."""
     looks_only: bool = False
-    """It gives no orders."""
+    """Whether the session is read-only."""
 
 
 def sign(session: LoginSession, key: bytes) -> str:
-    """What a browser keeps."""
+    """Encode and sign a session as a cookie value."""
     content = _text(msgspec.msgpack.encode(session))
     return f"{content}.{_code(content, key)}"
 
 
 def read(token: str, key: bytes, now: int) -> LoginSession | None:
-    """What was signed with this key and has not ended yet."""
+    """Decode a cookie value. Return None if the signature is invalid or the session has expired."""
     if len(token) > TOKEN_CHARACTERS_MAX or not token.isascii():
         return None
     content, _, code = token.partition(".")
@@ -54,7 +54,7 @@ def read(token: str, key: bytes, now: int) -> LoginSession | None:
 
 
 def renewed(session: LoginSession, now: int) -> LoginSession | None:
-    """The same session for longer, where it is time for that."""
+    """Return the session with a later expiry time, or None if renewal is not yet due."""
     if now - session.signed < RENEWED_S:
         return None
     return msgspec.structs.replace(session, signed=now, ends=now + VALID_S)

@@ -1,4 +1,4 @@
-"""HTTP: `guard` and `own_login` say who is let in, `application` has the addresses, `pages` makes HTML of answers.
+"""The console's HTTP layer: authentication, routes, templates and the event stream.
 
-GET is all there is: nothing that is asked here changes anything.
+GET requests never change the cluster.
 """

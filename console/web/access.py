@@ -1,7 +1,7 @@
-"""The addresses of the screen 'Access': who may do what, who is in, and what ends that.
+"""Routes for the Access page, which shows permissions and revokes sessions and tokens.
 
-Nothing here lets somebody in: users, passwords and tokens are made in a shell on a node. So whoever breaks into the
-process that serves these pages, or finds an open browser, can't leave himself a way back.
+Users, passwords and tokens can be created only in a shell on a node. An attacker who controls the web process or an
+unattended browser therefore cannot create credentials.
 """
 
 from __future__ import annotations
@@ -36,21 +36,20 @@ _ORDER_BYTES_MAX = 4096
 
 
 class EndResult(msgspec.Struct, frozen=True):
-    """What came of it."""
+    """The result of revoking a session or token."""
 
     ended: Revocation
     not_told: dict[str, str]
-    """Nodes on which it may hold on, with the reason."""
+    """The nodes on which it may still be valid, each with the reason."""
 
 
 class AccessRoutes:
-    """Its pages, and the same for programs."""
+    """The pages and API endpoints for users, sessions and tokens."""
 
     def __init__(self, engine: Engine, head: Head) -> None:
         self._engine, self._head, self._groups = engine, head, Groups()
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [
             Route(PLACE, self._show),
             Route(f"{PLACE}/end", self._ask, methods=["GET"]),
@@ -67,7 +66,7 @@ class AccessRoutes:
         return await self._page(request, "access.html", lambda picture, found: {"who": found})
 
     async def _user(self, request: Request) -> Response:
-        """What one may do, and what changes it."""
+        """Show a user's permissions and the roles that can be assigned."""
         name = request.path_params["name"]
         return await self._page(
             request,
@@ -76,7 +75,7 @@ class AccessRoutes:
         )
 
     async def _ask(self, request: Request) -> Response:
-        """What follows when a login or a token ends, and the button for it."""
+        """Show the confirmation page for revoking a session or token."""
         ending = _ending(dict(request.query_params))
         return await self._page(request, "access_end.html", lambda picture, found: {"who": found, "ending": ending})
 
@@ -99,7 +98,7 @@ class AccessRoutes:
         return HTMLResponse(await self._engine.run(make))
 
     async def _known(self, request: Request) -> tuple[AccessRegister, GroupsOf]:
-        """Who gets in, and the groups of all of whom is to be told."""
+        """Return the visible users and sessions, and the groups of those users."""
         register, visitor = await _account(request).register(), context_of(request)
         names = {visitor.user, *(person.name for person in register.people)}
         if register.whole:
@@ -107,7 +106,7 @@ class AccessRoutes:
             names |= {*await asyncio.to_thread(members)}
         return register, await self._groups.of(names - {"root"})
 
-    # --- for programs
+    # --- API
 
     async def _tell(self, request: Request) -> Response:
         return await self._data(request, lambda picture, found: found)
@@ -134,7 +133,7 @@ class AccessRoutes:
 
 
 def _account(request: Request) -> AccountRoutes:
-    """Raises HTTPException where nobody has to log in."""
+    """Return the session's account operations. Raise HTTPException if this console has no user accounts."""
     account = context_of(request).account
     if account is None:
         raise HTTPException(404, "Nobody has to log in here: who may do what is told by the console of a node")
@@ -142,7 +141,7 @@ def _account(request: Request) -> AccountRoutes:
 
 
 async def _end_now(request: Request, ending: Revocation) -> EndResult:
-    """Raises HTTPException where he may not."""
+    """Revoke a session or token. Raise HTTPException if it is unknown or permission is denied."""
     try:
         return EndResult(ending, await _account(request).end(ending))
     except Failure as error:
@@ -151,7 +150,7 @@ async def _end_now(request: Request, ending: Revocation) -> EndResult:
 
 
 def _ending(given: dict[str, str]) -> Revocation:
-    """Raises HTTPException."""
+    """Parse a revocation from request parameters. Raises HTTPException."""
     try:
         return msgspec.convert(given, Revocation)
     except msgspec.ValidationError as error:

@@ -1,4 +1,4 @@
-"""What somebody who is logged in may know and end of who gets in to the consoles of this cluster."""
+"""Lists and revokes sessions and tokens across the cluster on behalf of a logged-in user."""
 
 from __future__ import annotations
 
@@ -20,16 +20,16 @@ _RC = {"login": exit_codes.DISCONNECT, "rights": exit_codes.INSUFFICIENT_PRIVILE
 
 
 class Revocation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A session or a token that is to hold no more."""
+    """A request to revoke a session or API token."""
 
     kind: Literal["session", "token"]
     name: str
     here: bool = False
-    """On the node alone that is asked."""
+    """Whether to revoke only on the receiving node, without forwarding the request."""
 
 
 class AccountRoutes:
-    """Of one session."""
+    """The account operations available to one session."""
 
     def __init__(
         self,
@@ -40,36 +40,36 @@ class AccountRoutes:
         nodes: Callable[[], Awaitable[list[str]]],
         node: str,
     ) -> None:
-        """`nodes`: tells those of the cluster, of which `node` is this one."""
+        """Bind the operations to a session. `nodes` returns all cluster nodes, and `node` is the local one."""
         self._privileged, self._peers, self._token, self._cookie = privileged, peers, token, cookie
         self._nodes, self._node = nodes, node
 
     async def register(self) -> AccessRegister:
-        """Everybody, or himself alone. Raises Failure."""
+        """Return the users and sessions that this user may see. Raises Failure."""
         found = await self._privileged.register(self._token)
         if isinstance(found, Refused):
             raise _failure(found)
         return await asyncio.to_thread(_read, found)
 
     async def end(self, ending: Revocation) -> dict[str, str]:
-        """End it here, and tell the other nodes. Returns those that were not told, with the reason. Raises Failure."""
+        """Revoke locally and then on the other nodes. Return the error for each node that failed. Raises Failure."""
         refused = await self._privileged.end(self._token, ending.kind, ending.name)
         if refused is not None:
             raise _failure(refused)
         return {} if ending.here else await self.tell_others(ending)
 
     async def tell_others(self, ending: Revocation) -> dict[str, str]:
-        """Returns those that were not told, with the reason."""
+        """Forward a revocation to the other nodes, and return the error for each node that failed."""
         order = msgspec.json.encode(msgspec.structs.replace(ending, here=True))
         said = await self.ask_others(END, order)
         return {node: error.text for node, error in said.items() if error is not None}
 
     async def ask_others(self, path: str, order: bytes | None = None) -> dict[str, Failure | None]:
-        """What the other nodes refuse; None: nothing."""
+        """Send a request to every other node. Return each node's error, or None on success."""
         try:
             nodes = await self._nodes()
         except Failure:
-            return {}  # nothing is known of a cluster, nor of its nodes
+            return {}  # The node list is unavailable.
 
         async def ask(node: str) -> Failure | None:
             try:

@@ -1,6 +1,6 @@
-"""Doing something from a page or a program: what it leads to, the agreement, and what came of it.
+"""Routes that preview, confirm and track actions, including the Fencing and patching pages.
 
-A GET only looks. Pages work without scripts: each step is a plain form or link.
+GET requests change nothing. Every step is a plain form or link, so the pages work without JavaScript.
 """
 
 from __future__ import annotations
@@ -39,35 +39,33 @@ from manage.status.locating import find_views
 
 Result = TypeVar("Result")
 PROGRAM_S = 100.0
-"""A program waits so long for what an order would lead to."""
+"""How long an API request waits for a preview."""
 _ORDER_BYTES_MAX = 64 << 10
 _STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
-"""Whatever else is refused: 422."""
+"""HTTP statuses by exit code. Other errors map to 422."""
 _WHERE = ("resource.move", "resource.ban")
-"""Actions that are shown for any other node, or for the one where it runs, and offer the nodes beside that."""
+"""The actions whose preview page offers a choice of nodes."""
 _WAITS = "x-waits"
-"""By this header a page asks whether it is worth loading again."""
+"""The header with which a page polls whether its preview is ready."""
 
 
 class Consent(msgspec.Struct, forbid_unknown_fields=True):
-    """What a program sends for an order: the `expect` of its preview, and what has to be typed (`confirm`)."""
+    """The confirmation of an action: the preview's `expect` token and, if required, the `confirm` text."""
 
     expect: str
     confirm: str = ""
 
 
 class Acting:
-    """The addresses."""
+    """The pages and API endpoints for previews, actions and jobs."""
 
     def __init__(self, engine: Engine, head: Head, order_queue: OrderQueue | None = None) -> None:
-        """`order_queue`: one that other screens give orders to as well."""
         self._order_queue = order_queue or OrderQueue()
         self._agreeing = Confirming(engine, self._order_queue)
         self._engine, self._head = engine, head
 
     def routes(self) -> list[Route]:
-        """For the application."""
-        screens = (FencingRoutes, PatchingRoutes)  # they give orders to the same queue
+        screens = (FencingRoutes, PatchingRoutes)  # They share the action queue.
         return [
             *(route for screen in screens for route in screen(self._engine, self._head, self._order_queue).routes()),
             Route("/act", self._ask, methods=["GET"]),
@@ -81,10 +79,10 @@ class Acting:
     # --- pages
 
     async def _ask(self, request: Request) -> Response:
-        """What an order would lead to, and the button that gives it."""
+        """Show an action's preview and its confirmation form."""
         given = dict(request.query_params)
         if not given:
-            return RedirectResponse("/", 303)  # somebody loads the answer to a form again
+            return RedirectResponse("/", 303)  # The user reloaded the response to a form.
         why = given.pop("why", "")
         order, visitor = _order(given | {"name": " ".join(request.query_params.getlist("name"))}), context_of(request)
         if not order.names and order.action in KINDS and KINDS[order.action].takes_many:
@@ -109,19 +107,19 @@ class Acting:
         )  # fmt: skip
 
     def _which(self, request: Request, order: Order) -> Response:
-        """Several resources at once."""
+        """Show the page for selecting the resources of a bulk action."""
         picture = context_of(request).watcher.picture()
         rows = [(each, for_resource(picture, each, has_failed=False)) for each in picture.glance.resources]
         fitting = [row_of(view, {}) for view, orders in rows if _is_among(order.action, orders)]
         return self._page(request, picture, "which.html", words=KINDS[order.action].words, order=order, rows=fitting)
 
     def _without_waiting(self, order: Order, visitor: RequestContext, why: str) -> Response:
-        """A page that needs nothing of what others wait for."""
+        """Show the page that allows skipping a slow preview. It does not use the page thread, which may be busy."""
         shown = self._order_queue.unseen(order, visitor.user)
         return HTMLResponse(render("waiting.html", shown=shown, why=why, login_is_old=needs_login(visitor, shown)))
 
     async def _agree(self, request: Request) -> Response:
-        """Begin, and go to where it is followed; or ask again."""
+        """Start a confirmed action and redirect to its job, or back to the preview if it needs a new confirmation."""
         form = await form_of(request)
         try:
             found = await self._agreeing.give(request, form.get("expect", ""), form.get("confirm", ""), PATIENCE_S)
@@ -138,7 +136,7 @@ class Acting:
         return RedirectResponse(address_of_order(found.preview.order, why=found.why), 303)
 
     async def _follow(self, request: Request) -> Response:
-        """What came of an order."""
+        """Show the progress and result of a job."""
 
         def make() -> Response:
             visitor = context_of(request)
@@ -155,10 +153,10 @@ class Acting:
         return HTMLResponse(render(template, place="/act", **self._head(picture, request), **values), status)
 
     def _refused(self, request: Request, picture: Picture, error: Failure) -> Response:
-        """It can't be done, and nothing was."""
+        """Show why an action was rejected."""
         return self._page(request, picture, "refused.html", _STATUS.get(error.rc, 422), error=error)
 
-    # --- for programs
+    # --- API
 
     async def _preview(self, request: Request) -> Response:
         order, visitor = await _decoded(request, Order), context_of(request)
@@ -195,7 +193,7 @@ async def _told(request: Request, work: Awaitable[Job | Shown]) -> Response:
 
 
 def _elsewhere(picture: Picture, order: Order) -> list[Order]:
-    """The same order for each other node for which it means anything."""
+    """Return variants of a move or ban for the other eligible nodes."""
     if order.action not in _WHERE:
         return []
     there = {node.name for view in find_views(picture.glance.resources, order.name) for node in view.running_on()}
@@ -206,7 +204,6 @@ def _elsewhere(picture: Picture, order: Order) -> list[Order]:
 
 
 def _is_among(action: str, orders: Iterable[Order]) -> bool:
-    """Whether it can be ordered now."""
     return any(each.action == action for each in orders)
 
 
@@ -215,7 +212,7 @@ def _is_taking_back(job: Job) -> bool:
 
 
 def _order(given: dict[str, str]) -> Order:
-    """The order that an address names. Raises HTTPException."""
+    """Parse an action request from query parameters. Raises HTTPException."""
     known = Order.__struct_fields__
     unknown = sorted(set(given) - set(known))
     if unknown or "action" not in given:
@@ -225,7 +222,7 @@ def _order(given: dict[str, str]) -> Order:
 
 
 async def _decoded(request: Request, kind: type[Result]) -> Result:
-    """The JSON of a request. Raises HTTPException."""
+    """Decode a JSON request body. Raises HTTPException."""
     body = await body_of(request, _ORDER_BYTES_MAX)
     try:
         return from_json(body, kind)
@@ -233,21 +230,19 @@ async def _decoded(request: Request, kind: type[Result]) -> Result:
         raise HTTPException(400, f"The request can't be read: {error}") from None
 
 
-# The addresses of the screen 'Fencing': who waits for it, what was tried, and the word that a node is off.
+# The Fencing page.
 
 
 PLACE = "/fencing"
 
 
 class FencingRoutes:
-    """Its page, and the same for programs."""
+    """The page and API endpoint for fencing status and manual confirmation."""
 
     def __init__(self, engine: Engine, head: Head, order_queue: OrderQueue) -> None:
-        """`order_queue`: that of the other screens."""
         self._engine, self._head, self._order_queue = engine, head, order_queue
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._tell)]
 
     async def _show(self, request: Request) -> Response:
@@ -268,30 +263,31 @@ class FencingRoutes:
         return Response(found, media_type="application/json")
 
     def _word(self, lost: Lost, visitor: RequestContext) -> Shown | None:
-        """What somebody agrees to who says that a node is off. The page has shown him already what follows."""
+        """Return the token for confirming a node as powered off, if the user may do so.
+
+        The page already shows the effects.
+        """
         order = Order("node.confirm-off", lost.name)
         if all(choice.order != order for choice in lost.choices):
             return None
         return self._order_queue.unseen(order, visitor.user)
 
 
-# The address that leads through the patching of a node: out of the cluster's way, and back.
+# Guided node patching.
 
 
 _NEXT = {BEGIN: "node.standby", EMPTY: "node.online"}
-"""What is ordered in a step."""
+"""The action offered at each patching step."""
 
 
 class PatchingRoutes:
-    """Its page. What it orders goes the way of all orders, and leads back here."""
+    """The page that guides a user through putting a node in standby, patching it and bringing it back."""
 
     def __init__(self, engine: Engine, head: Head, order_queue: OrderQueue) -> None:
-        """`order_queue`: that of the other screens."""
         self._engine, self._head, self._order_queue = engine, head, order_queue
         self._agreeing = Confirming(engine, self._order_queue)
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [Route("/patching/{name}", self._show)]
 
     async def _show(self, request: Request) -> Response:
@@ -315,13 +311,13 @@ class PatchingRoutes:
         return HTMLResponse(await self._engine.run(make))
 
     async def _next(self, request: Request, order: Order) -> Shown:
-        """What the next step leads to; where that takes too long, it can be done without knowing."""
+        """Preview the next patching step. If that takes too long, allow confirming without a preview."""
         visitor = context_of(request)
         shown = await self._agreeing.shown(visitor, order, PATIENCE_S)
         return shown or self._order_queue.unseen(order, visitor.user)
 
     def _job(self, request: Request, found: Progress) -> Job | None:
-        """The last order that was given here."""
+        """Return the job named in the query string, if it belongs to this user and node."""
         try:
             job = self._order_queue.job(request.query_params.get("job", ""), context_of(request).user)
         except Failure:

@@ -1,4 +1,4 @@
-"""The addresses of the console: a page and its JSON are made of the same answer."""
+"""Assembles the console's routes. Each page and its API endpoint use the same view model."""
 
 from __future__ import annotations
 
@@ -52,17 +52,14 @@ from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.simulation.explanation import text_lines
 
-# What the console can't do, its keys, and how programs use it.
-
 
 class Help:
-    """The page for people, and the description for programs."""
+    """The routes for the Help page and the OpenAPI document."""
 
     def __init__(self, engine: Engine, head: Head) -> None:
         self._engine, self._head = engine, head
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [Route("/help", self._show), Route(f"{API}v1/openapi.json", self._describe)]
 
     async def _show(self, request: Request) -> Response:
@@ -73,7 +70,7 @@ class Help:
         return HTMLResponse(await self._engine.run(make))
 
     async def _describe(self, request: Request) -> Response:
-        """This description."""
+        """Return the OpenAPI description of this API."""
         found = msgspec.json.encode(describe(request.app.routes))
         return Response(found, media_type="application/json")
 
@@ -82,20 +79,20 @@ class Help:
 
 
 Answer = Callable[[Picture, Request], object]
-"""Makes what is told of a request; of a page: the values of its template. Raises Failure."""
+"""A function that builds the response data for a request. It may raise Failure."""
 
 _API = "/api/v1"
 _SCREENS = (IncidentRoutes, Clusters, Supposing, DrillRoutes, AccessRoutes, Elsewhere, Help)
-"""Those that have a module of their own, in the order in which pages name them."""
+"""The route classes that need only the page thread and the shared template values."""
 _AT_A_GLANCE = ("/", "/cluster", "/services")
-"""For these a large cluster is not read."""
+"""The paths that can be served without loading a large cluster's full CIB."""
 _STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
 
 
 def application(engine: Engine, memory: int | None = None) -> Starlette:
-    """What answers about the cluster that a visitor sees; everything but who may ask.
+    """Create the ASGI application. `RequestGuard` must wrap it to provide authentication.
 
-    `memory`: a file in which orders outlive this process; see `Jobs`.
+    `memory` is the descriptor of the file that preserves jobs across restarts.
     """
 
     def page(address: str, template: str, answer: Callable[[Picture, Request], dict[str, object]]) -> Route:
@@ -168,7 +165,7 @@ def _picture_for(address: str, request: Request) -> Picture:
 
 
 def _head(picture: Picture, request: Request) -> dict[str, object]:
-    """What every page begins and ends with."""
+    """Return the template values for the header and footer of every page."""
     found, contact = overview(picture), picture.contact
     return {
         "overview": found,
@@ -211,7 +208,7 @@ def _resources(picture: Picture, request: Request) -> dict[str, object]:
 
 
 def _explanation(picture: Picture, request: Request) -> dict[str, object]:
-    """Why it is where it is; with `node`: why it is there, or not."""
+    """Explain a resource's placement, optionally for the node in the query string."""
     found = picture.explanation(_name(request), request.query_params.get("node", ""))
     return {"explanation": found, "lines": text_lines(found)}
 
@@ -227,7 +224,7 @@ def _text(request: Request) -> str:
 
 
 def _choice(request: Request) -> ResourceFilter:
-    """Which resources an address asks for. Raises HTTPException for what there is not to choose by."""
+    """Parse the resource filter from the query string. Raise HTTPException for an unknown parameter."""
     given = dict(request.query_params)
     unknown = sorted(set(given) - set(ResourceFilter.__struct_fields__))
     if unknown:
@@ -244,7 +241,7 @@ async def _static(request: Request) -> Response:
 
 
 async def _failed(request: Request, error: Exception) -> Response:
-    """The document can't be read, or has not what was asked for."""
+    """Convert a Failure, such as an unreadable CIB or an unknown object, to an error response."""
     assert isinstance(error, Failure)
     status = _STATUS.get(error.rc, 503)
     return problem(path_of(request), status, error.text[:1].upper() + error.text[1:], "\n".join(error.details))
@@ -261,25 +258,21 @@ async def _refused(request: Request, error: Exception) -> Response:
 
 
 async def _broken(request: Request, error: Exception) -> Response:
-    """A fault of ours; the terminal gets its details."""
+    """Return the response for an internal error. The server logs the traceback."""
     text = "This is a fault of the console, not of the cluster. 'crm status' and 'crm cluster health' say the same."
     return problem(path_of(request), 500, "This page could not be made", text)
 
 
-# The addresses of the screen 'Change': several changes as one: forms, text, wizards.
-
-
 class Drafting:
-    """Its pages, and the same for programs."""
+    """The pages and API endpoints for configuration editing, drafts and wizards."""
 
     def __init__(
         self, engine: Engine, head: Head, drafts: Drafts | None = None, order_queue: OrderQueue | None = None
     ) -> None:
-        """`order_queue`: the one that carries out all orders; it has to know those of `drafts`."""
+        """Create the routes. A given `order_queue` must have the action that applies `drafts` registered."""
         drafts = drafts or Drafts()
         room = DraftContext(engine, head, drafts, order_queue or OrderQueue({APPLY: drafts.kind}))
         self._parts = (Editing(room), DraftPages(room), WizardPages(room), Configuration(room), DraftPrograms(room))
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [route for part in self._parts for route in part.routes()]

@@ -1,4 +1,4 @@
-"""Which time an address asks for, and what of it."""
+"""Parses the time range and event filters of history requests."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _SECONDS = re.compile(r"@?(\d{8,12}(?:\.\d+)?)")
 
 
 def frame_in(request: Request, place: HistoryPlace) -> tuple[float, float]:
-    """From when to when; without a word the last day, of a report all of it."""
+    """Return the requested time range. The default is the last day, or all of a report."""
     until = moment(request, "until", place)
     since = moment(request, "since", place)
     until = place.now if until is None else until
@@ -32,13 +32,16 @@ def frame_in(request: Request, place: HistoryPlace) -> tuple[float, float]:
 
 
 def asked_frame(request: Request, place: HistoryPlace) -> dict[str, object]:
-    """The same for another node. What is open, or counts from now, stays so: then it is the same question again."""
+    """Return the time range to forward to another node.
+
+    Open and relative times are preserved, so that responses can be cached.
+    """
     given = {name: request.query_params.get(name, "").strip() for name in ("since", "until")}
     return {name: text if _AGO.fullmatch(text) else moment(request, name, place) for name, text in given.items()}
 
 
 def moment(request: Request, name: str, place: HistoryPlace) -> float | None:
-    """A time that somebody gives, in seconds since the epoch or in any other way that `crm history limit` takes."""
+    """Parse a time parameter, given in seconds since the epoch or in any format of `crm history limit`."""
     text = request.query_params.get(name, "").strip()
     if not text:
         return None
@@ -51,7 +54,7 @@ def moment(request: Request, name: str, place: HistoryPlace) -> float | None:
 
 
 def wanted_in(request: Request, place: HistoryPlace) -> TimelineFilter:
-    """What of the time line is asked for."""
+    """Return the timeline filter of a request."""
     since, until = frame_in(request, place)
     return TimelineFilter(
         since, until, kinds_in(request.query_params.getlist("kind")), request.query_params.get("text", "")
@@ -59,7 +62,7 @@ def wanted_in(request: Request, place: HistoryPlace) -> TimelineFilter:
 
 
 def kinds_in(given: Sequence[str]) -> tuple[Kind, ...]:
-    """Each may have several, parted by commas."""
+    """Parse event types from comma-separated parameter values."""
     words = [word for each in given for word in each.split(",") if word]
     for word in words:
         if word not in KINDS:

@@ -1,6 +1,7 @@
-"""The console below a path of a proxy, as /ha: its addresses begin with that wherever a browser reads them.
+"""Serves the console under a reverse proxy's URL prefix, such as /ha, by rewriting URLs in responses.
 
-Pages and scripts know nothing of it. What a cluster says can't be taken for an address: quotes in it are escaped.
+Templates and scripts are unaware of the prefix. Cluster data cannot be mistaken for a URL, because its quotes are
+escaped.
 """
 
 from __future__ import annotations
@@ -11,21 +12,20 @@ from starlette.datastructures import MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 _IN_PAGES = re.compile(rb'(=")/(?!/)')
-"""The value of an attribute."""
+"""Matches the start of an absolute path in an HTML attribute."""
 _IN_SCRIPTS = re.compile(rb"""(["'`])/(?=[a-z])|(: ")/(?=")""")
-"""A string that begins as an address, or is the value of a name and a slash alone."""
+"""Matches the start of an absolute path in a JavaScript string, or a property whose value is a single slash."""
 _KINDS = {"text/html": _IN_PAGES, "text/javascript": _IN_SCRIPTS}
 
 
 class BelowPath:
-    """Around all that answers. The proxy may take the path away from requests, or leave it."""
+    """ASGI middleware that adds a URL prefix to responses. It accepts requests with or without the prefix."""
 
     def __init__(self, application: ASGIApp, path: str) -> None:
-        """`path` begins with a slash, and does not end with one."""
+        """Wrap an application. `path` must start with a slash and must not end with one."""
         self._application, self._path = application, path
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Answer one request."""
         if scope["type"] != "http":
             return
         began: list[Message] = []
@@ -50,7 +50,10 @@ class BelowPath:
         return scope
 
     def _changed(self, start: Message, body: Message) -> Message:
-        """The first part of an answer, with its head in `start`: pages and scripts come whole."""
+        """Add the prefix to a redirect header and to URLs in the body.
+
+        Pages and scripts always arrive as one message.
+        """
         headers = MutableHeaders(scope=start)
         to = headers.get("location", "")
         if to.startswith("/") and not to.startswith(f"{self._path}/"):

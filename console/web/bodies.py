@@ -1,4 +1,4 @@
-"""What comes with a request, within a length and a time."""
+"""Reads request bodies with size and time limits."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ FORM_BYTES_MAX = 64 << 10
 
 
 async def body_of(request: Request, most: int) -> bytes:
-    """All of it. Raises HTTPException where it is longer, or comes too slowly."""
+    """Read a request body of at most `most` bytes. Raise HTTPException if it is too large or too slow."""
     found = bytearray()
     try:
         async with asyncio.timeout(READ_S):
@@ -27,7 +27,7 @@ async def body_of(request: Request, most: int) -> bytes:
 
 
 async def form_of(request: Request, most: int = FORM_BYTES_MAX) -> dict[str, str]:
-    """The fields of a form, each one's last value. Raises HTTPException."""
+    """Parse a submitted form, keeping the last value of each field. Raises HTTPException."""
     kind = request.headers.get("content-type", "").partition(";")[0].strip()
     if kind != "application/x-www-form-urlencoded":
         raise HTTPException(415, f"'{kind}' is not understood: expected application/x-www-form-urlencoded")

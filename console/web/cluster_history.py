@@ -1,4 +1,4 @@
-"""What all nodes know of the past: their own consoles are asked, at the same time, and who does not answer is named."""
+"""Collects history from the consoles of all nodes in parallel, and reports the nodes that do not respond."""
 
 from __future__ import annotations
 
@@ -29,34 +29,34 @@ from pengine.local_zone import zone_here
 
 Part = TypeVar("Part")
 HERE = "here"
-"""The parameter by which a console asks another one for its own part alone."""
+"""The query parameter with which one console requests only another's local data."""
 SILENT_S = 20.0
-"""So long nobody waits again for a node that is away and did not answer."""
+"""How long an offline node is skipped after it failed to respond."""
 
 
 class HistoryPlace(Struct, frozen=True):
-    """What history there is behind what a visitor sees."""
+    """The nodes or report from which history is available for a request."""
 
     node: str
-    """Whose console answers; empty for a report."""
+    """The local node. Empty for a report."""
     source: HistorySource | None
     nodes: tuple[str, ...]
-    """All that run the cluster."""
+    """All cluster nodes, excluding remote and guest nodes."""
     online: tuple[str, ...]
     now: float
-    """The end of what can be told."""
+    """The latest time for which history is available."""
     zone: tzinfo
 
 
 def place_of(visitor: RequestContext) -> HistoryPlace:
-    """What there is behind a visitor's pages; by the engine. Raises Failure."""
+    """Return the history sources for a request. Call this in the page thread. Raises Failure."""
     try:
         picture = visitor.watcher.overview()
         glance = picture.glance
     except Failure:
         if visitor.sight is None:
             raise
-        # The cluster has not run since the console began: what it has left behind can be told all the same.
+        # The cluster has not run since the console started, but the local history is still readable.
         return HistoryPlace(visitor.sight.follower.contact.node, None, (), (), time.time(), zone_here())
     source, contact = picture.reading.source, picture.contact
     nodes = [node for node in glance.nodes if node.kind == "cluster"]
@@ -68,25 +68,28 @@ def place_of(visitor: RequestContext) -> HistoryPlace:
 
 
 class NodeParts(Struct, Generic[Part], frozen=True):
-    """The parts of all nodes, and whose are not there."""
+    """The results from all nodes that responded, and the nodes that did not."""
 
     parts: list[Part]
     missing: list[Missing]
 
 
 class ClusterHistory:
-    """Reads what this node has kept in a thread of its own: people who look at the cluster now do not wait for it."""
+    """Queries the history of all nodes.
+
+    Local files are read in a separate thread, so that status pages are not delayed.
+    """
 
     def __init__(self) -> None:
         self.reader = Engine()
         self._resting = AnswerCache()
         self._silent: dict[str, tuple[float, str]] = {}
-        """Who did not answer, when, and why."""
+        """The time and reason of each node's last failed query."""
         self._report: tuple[HistorySource, list[NodeArchive]] | None = None
         self._end = 0.0
 
     async def shelves(self, request: Request, place: HistoryPlace) -> list[NodeArchive]:
-        """What can be read here. Raises Failure, also where the visitor may not."""
+        """Return the locally readable archives. Raise Failure if there are none or permission is denied."""
         read = context_of(request).read
         if place.source is not None:
             return await self.reader.run(partial(self._in_report, place.source))
@@ -96,14 +99,14 @@ class ClusterHistory:
         return [await own_archive(place.node, read)]
 
     async def whole(self, place: HistoryPlace) -> HistoryPlace:
-        """With the end of a report: its logs may go on after its last document."""
+        """Extend a report's end time to its last log entry, which can be later than its last CIB."""
         if place.source is None:
             return place
         await self.reader.run(partial(self._in_report, place.source))
         return replace(place, now=max(place.now, self._end))
 
     def _in_report(self, source: HistorySource) -> list[NodeArchive]:
-        """A report does not change, and a console has but one."""
+        """Return the archives of a report, loading them only once."""
         if self._report is None or self._report[0] is not source:
             shelves = shelves_of(source)
             self._report, self._end = (source, shelves), end_of(shelves) + 1
@@ -112,7 +115,10 @@ class ClusterHistory:
     async def ask(
         self, request: Request, place: HistoryPlace, path: str, kind: type[Part], own: Callable[[NodeArchive], Part]
     ) -> NodeParts[Part]:
-        """The parts of all nodes. `path`: where another console tells its own as `kind`. Raises Failure."""
+        """Query all nodes.
+
+        Call `own` for local archives, and fetch `path` as type `kind` from other consoles. Raises Failure.
+        """
         shelves = await self.shelves(request, place)
         others = [name for name in place.nodes if name not in [archive.node for archive in shelves]]
         if place.source is not None:
@@ -137,7 +143,7 @@ class ClusterHistory:
         kind: type[Part],
         own: Callable[[NodeArchive], Part],
     ) -> Part:
-        """What one node tells. Raises Failure."""
+        """Query the history of one node, locally or through its console. Raises Failure."""
         archive = next((each for each in await self.shelves(request, place) if each.node == node), None)
         if archive is not None:
             return await self.reader.run(partial(own, archive))
@@ -164,7 +170,7 @@ class ClusterHistory:
     async def _other(
         self, visitor: RequestContext, node: str, path: str, kind: type[Part], *, is_there: bool
     ) -> NodeParts[Part]:
-        """One part, or why there is none."""
+        """Query another node's console, and return its result or the reason for the failure."""
         since, why = self._silent.get(node, (0.0, ""))
         if not is_there and time.monotonic() - since < SILENT_S:
             return NodeParts([], [Missing(node, why)])
@@ -187,34 +193,34 @@ def _decoded(node: str, answer: bytes, kind: type[Part]) -> Part:
 
 
 def path_here(path: str, **given: object) -> str:
-    """Where another console tells its own part."""
+    """Return the API path that requests another console's local data."""
     asked = {name: value for name, value in given.items() if value not in ("", None)}
     return f"{API}v1/{path}?{urlencode({**asked, HERE: 1})}"
 
 
-# What took long to find out is told again for a while: pages that follow the cluster ask at each of its changes.
+# Expensive results are cached, because live pages request them again after every cluster change.
 
 
 Value = TypeVar("Value")
 RESTS = 10
-"""So many times as long as a processor was busy with it."""
+"""The cache lifetime of a result, as a multiple of the CPU time needed to compute it."""
 LONG_S = 0.1
-"""What took less is found out each time."""
+"""Results that need less CPU time than this are not cached."""
 KEPT_MAX = 16
 
 
 class AnswerCache:
-    """It belongs to one thread."""
+    """Caches each result for a time proportional to its cost. It is not thread-safe."""
 
     def __init__(
         self, clock: Callable[[], float] = time.monotonic, busy: Callable[[], float] = time.thread_time
     ) -> None:
-        """`busy`: how long this thread has used a processor."""
+        """Create the cache. `busy` returns the CPU time of the current thread."""
         self._clock, self._busy = clock, busy
         self._known: dict[Hashable, tuple[float, object]] = {}
 
     def of(self, name: Hashable, find_out: Callable[[], Value]) -> Value:
-        """The value of this name, which may be as old as that."""
+        """Return the cached value for `name`, or compute it with `find_out` if it is missing or expired."""
         until, known = self._known.get(name, (0.0, None))
         if self._clock() < until:
             return cast("Value", known)

@@ -1,4 +1,4 @@
-"""Several clusters as a list of headlines. Each is asked with a token of its own, and nobody's login is sent."""
+"""The page that lists the health of other clusters. Each is queried with its own token, never with a user's session."""
 
 from __future__ import annotations
 
@@ -27,39 +27,38 @@ from manage.status.finding import WRONG
 
 PLACE = "/clusters"
 _KEPT_S = 3.0
-"""For so long one answer is enough for all who look."""
+"""How long a response is shared between viewers."""
 _OLD_S = 60
-"""What a console tells of a time before that, it tells of a controller that has ended; clocks may differ by less."""
+"""The age at which a console's data indicates that its controller is down. It allows for clock skew."""
 
 
 class Headline(msgspec.Struct, frozen=True):
-    """Another cluster in a sentence."""
+    """The health summary of another cluster."""
 
     name: str
     address: str
-    """Of the console that has said it, else of its first one."""
+    """The URL of the console that responded, or the first configured URL."""
     sentence: str
     tone: str
-    """See `Health`; wrong too where nobody answers."""
+    """The display level, as in `Health.tone`. It is `wrong` if no console responded."""
     silent: list[str]
-    """Why others of its consoles said nothing."""
+    """The errors from the consoles that did not respond."""
 
 
 class Headlines(msgspec.Struct, frozen=True):
-    """In the order of their file."""
+    """The summaries of other clusters, in configuration order."""
 
     clusters: list[Headline]
 
 
 class Clusters:
-    """The page, and the same for programs."""
+    """The page and API endpoint that list other clusters."""
 
     def __init__(self, engine: Engine, head: Head) -> None:
         self._engine, self._head = engine, head
         self._asked: dict[OtherCluster, tuple[float, asyncio.Task[Headline]]] = {}
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._tell)]
 
     async def _show(self, request: Request) -> Response:
@@ -75,7 +74,7 @@ class Clusters:
         return Response(msgspec.json.encode(await self._headlines(request)), media_type="application/json")
 
     async def _headlines(self, request: Request) -> Headlines:
-        """Raises Failure, also for who may not read everything here."""
+        """Query all listed clusters. Raise Failure if the user cannot read the whole local CIB."""
         read, now = context_of(request).read, time.monotonic()
         if read is None:
             raise HTTPException(404, "No node is behind these pages: it knows of no other clusters")
@@ -89,7 +88,7 @@ class Clusters:
 
 
 async def _headline(cluster: OtherCluster) -> Headline:
-    """As the node tells it that knows most."""
+    """Return a cluster's summary, preferring a node that has quorum and the most members."""
     answers = await asyncio.gather(*(_overview(cluster, each) for each in cluster.addresses))
     told = {at: each for at, each in zip(cluster.addresses, answers, strict=True) if isinstance(each, Overview)}
     silent = [each for each in answers if isinstance(each, str)]

@@ -1,4 +1,4 @@
-"""The configuration in force, agents and wizards, for programs."""
+"""Read-only API endpoints for the active configuration, agents and wizards."""
 
 from __future__ import annotations
 
@@ -29,13 +29,12 @@ _V1 = f"{API}v1"
 
 
 class Configuration:
-    """The addresses."""
+    """The API endpoints for the configuration, agents and wizards."""
 
     def __init__(self, room: DraftContext) -> None:
         self._room = room
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [
             self._room.route(f"{_V1}/configuration", self._all),
             self._room.route(f"{_V1}/configuration/{{name}}", self._one),
@@ -46,11 +45,11 @@ class Configuration:
         ]
 
     async def _all(self, request: Request) -> Response:
-        """The configuration in force: JSON, lines or XML."""
+        """Return the active configuration as JSON, crm syntax or XML."""
         return await self._room.run(request, lambda picture: as_asked(request, picture.copy, None))
 
     async def _one(self, request: Request) -> Response:
-        """One object of it."""
+        """Return one object of the active configuration."""
 
         def make(picture: Picture) -> Response:
             return as_asked(request, picture.copy, object_of(picture.copy, request.path_params["name"]))
@@ -58,11 +57,11 @@ class Configuration:
         return await self._room.run(request, make)
 
     async def _agents(self, request: Request) -> Response:
-        """The agents of this node."""
+        """List the agents installed on this node."""
         return _json({"agents": all_agents()})
 
     async def _agent(self, request: Request) -> Response:
-        """What an agent says about itself."""
+        """Return an agent's metadata."""
         agent = agent_named(request.path_params["name"])
         await self._room.know(request, lambda picture: [agent])
         metadata = self._room.agents.of(agent)
@@ -71,21 +70,21 @@ class Configuration:
         return _json({**msgspec.to_builtins(metadata), "name": full_name(request.path_params["name"])})
 
     async def _wizards(self, request: Request) -> Response:
-        """All wizards."""
+        """List all wizards."""
         return _json({"wizards": [as_entry(load(name)) for name in names()]})
 
     async def _wizard(self, request: Request) -> Response:
-        """What a wizard asks for."""
+        """Return a wizard's parameters."""
         return _json(as_value(wizard_named(request.path_params["name"])))
 
 
 def etag(copy: WorkingCopy) -> str:
-    """The version of the configuration in force, as HTTP names it: `admin_epoch.epoch` in quotes."""
+    """Return the ETag of the active configuration: `admin_epoch.epoch` in quotes."""
     return f'"{copy.base.get("admin_epoch", "0")}.{copy.base.get("epoch", "0")}"'
 
 
 def as_asked(request: Request, copy: WorkingCopy, element: Element | None) -> Response:
-    """One object, or all, in the form that the request prefers. Secrets are masked."""
+    """Return one object, or all, in the format that the Accept header selects. Secrets are masked."""
     accepted = request.headers.get("accept", "")
     elements = select(copy, []) if element is None else [element]
     headers = {"etag": etag(copy), "vary": "accept"}

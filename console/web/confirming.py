@@ -1,5 +1,7 @@
-"""Between an order and its beginning: what it leads to is known, its user agrees, and has said so where a mistake does
-damage. Nobody who has to act waits for a simulation."""
+"""The checks before an action starts: preview, confirmation and, for dangerous actions, a typed name and recent login.
+
+A slow simulation never blocks an urgent action, because the user can skip the preview.
+"""
 
 from __future__ import annotations
 
@@ -23,15 +25,15 @@ from ipc import exit_codes
 from manage.ground.failure import Failure
 
 PATIENCE_S = 3.0
-"""A page waits no longer for what an order would lead to."""
+"""How long a page waits for a preview."""
 CHECK_S = 10.0
 """The longest wait for the controller's verdict on a preview."""
 FRESH_LOGIN_S = 600
-"""What does damage by mistake needs a login that is no older."""
+"""The maximum age of a login that may confirm a dangerous action."""
 
 
 class NotConfirmed(Exception):
-    """Something is missing before an order that can do damage: the name (`name`), or a new login (`login`)."""
+    """Raised when a dangerous action lacks the typed name (`name`) or a recent login (`login`)."""
 
     def __init__(self, agreement: Confirmation, why: str) -> None:
         super().__init__(why)
@@ -43,14 +45,14 @@ class NotConfirmed(Exception):
 
 
 class Confirming:
-    """For one console."""
+    """Computes previews in the background and starts confirmed actions."""
 
     def __init__(self, engine: Engine, order_queue: OrderQueue) -> None:
         self._engine, self._order_queue = engine, order_queue
         self._asking = Asking(engine, Rehearsed)
 
     async def shown(self, visitor: RequestContext, order: Order, within_s: float) -> Shown | None:
-        """What an order would lead to; None: that is not known yet. Raises Failure where it can't be carried out."""
+        """Return an action's preview, or None if it is not ready in time. Raise Failure if the action cannot run."""
         found = await self._rehearsed(visitor, order, within_s)
         if found is None:
             return None
@@ -63,11 +65,11 @@ class Confirming:
         return await self._asking.find((visitor.user, order), prepare, within_s)
 
     async def is_found(self, visitor: RequestContext, order: Order) -> bool:
-        """Whether `shown` would not keep anybody waiting for what was asked before."""
+        """Wait briefly for a previously requested preview, and return whether it is ready."""
         return await self._asking.is_found((visitor.user, order), PATIENCE_S)
 
     async def give(self, request: Request, expect: str, confirm: str, within_s: float) -> Job | Shown:
-        """Begin what was agreed to, or ask again. Raises Failure where it can't be, and NotConfirmed."""
+        """Start a confirmed action, or return a new preview to confirm. Raises Failure or NotConfirmed."""
         visitor = context_of(request)
         agreement = self._order_queue.agreement(expect, visitor.user)
         known = self._order_queue.begun(agreement)
@@ -91,7 +93,10 @@ class Confirming:
     async def _look_again(
         self, visitor: RequestContext, agreement: Confirmation, within_s: float
     ) -> ConfirmedOrder | Shown:
-        """Whether it would interrupt more by now; where that takes too long whoever agreed is asked again."""
+        """Check that an action still interrupts only what was confirmed.
+
+        If the check is too slow, require a new confirmation.
+        """
         began = time.monotonic()
         reading = asyncio.ensure_future(self._engine.run(lambda: version_of(visitor.watcher.picture())))
         await asyncio.wait((reading,), timeout=within_s)
@@ -105,10 +110,13 @@ class Confirming:
 
 
 def needs_login(visitor: RequestContext, shown: Shown) -> bool:
-    """Whether somebody has to log in again before he can agree to that."""
+    """Return whether the user must log in again before confirming an action."""
     return bool(shown.preview.damage) and _is_old(visitor)
 
 
 def _is_old(visitor: RequestContext) -> bool:
-    """Where nobody has to log in, nothing is too old."""
+    """Return whether the login is too old for dangerous actions.
+
+    This is never so on a console without user accounts.
+    """
     return bool(visitor.logged_in_at) and time.time() - visitor.logged_in_at > FRESH_LOGIN_S

@@ -1,4 +1,4 @@
-"""How many connections strangers may have, by their address (pure)."""
+"""Limits total connections and unauthenticated connections per address. This module performs no I/O."""
 
 from __future__ import annotations
 
@@ -6,16 +6,15 @@ from collections import Counter
 from collections.abc import Collection
 
 CONNECTIONS_MAX = 256
-"""In all."""
 STRANGERS_OF_ONE_MAX = 24
-"""Of one address, before anybody has logged in over them: a browser opens six, and several people may share one."""
+"""The limit on unauthenticated connections per address. A browser opens six, and several users may share an address."""
 
 CALLER = "caller"
-"""Under this name a request's state has its `Caller`, or None where connections are not counted."""
+"""The key of the `Caller` in a request's state. Its value is None if connections are not counted."""
 
 
 class ConnectionLimits:
-    """Counts connections. `proxies`: addresses behind which everybody may be; only the sum holds for them."""
+    """Counts open connections. Addresses in `proxies` are exempt from the per-address limit."""
 
     def __init__(self, proxies: Collection[str] = ()) -> None:
         self._proxies = frozenset(proxies)
@@ -23,7 +22,7 @@ class ConnectionLimits:
         self._all = 0
 
     def comes(self, address: str) -> Caller | None:
-        """A connection of a stranger; None: there is no room for it."""
+        """Register a new unauthenticated connection. Return None if a limit has been reached."""
         if self._all >= CONNECTIONS_MAX:
             return None
         if self._strangers[address] >= STRANGERS_OF_ONE_MAX and address not in self._proxies:
@@ -33,31 +32,31 @@ class ConnectionLimits:
         return Caller(self, address)
 
     def forget_stranger(self, address: str) -> None:
-        """One connection less of those before a login."""
+        """Decrement the count of unauthenticated connections from an address."""
         self._strangers[address] -= 1
         if not self._strangers[address]:
             del self._strangers[address]
 
     def forget(self) -> None:
-        """One connection less."""
+        """Decrement the total connection count."""
         self._all -= 1
 
 
 class Caller:
-    """One connection as it is counted. Each method may be called again, and then does nothing."""
+    """One connection's share of the limits. Its methods are idempotent."""
 
     def __init__(self, callers: ConnectionLimits, address: str) -> None:
         self._callers, self._address = callers, address
         self._is_stranger = self._is_here = True
 
     def is_known(self) -> None:
-        """Somebody who is logged in has asked something over it."""
+        """Mark the connection as authenticated."""
         if self._is_stranger:
             self._callers.forget_stranger(self._address)
             self._is_stranger = False
 
     def leaves(self) -> None:
-        """It has ended."""
+        """Release the connection's share after it has closed."""
         self.is_known()
         if self._is_here:
             self._callers.forget()

@@ -1,4 +1,4 @@
-"""What all addresses about drafts have in common."""
+"""State and helpers shared by all draft routes."""
 
 from __future__ import annotations
 
@@ -32,12 +32,12 @@ from manage.language.objects import AgentSpec
 
 Result = TypeVar("Result")
 STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
-"""Whatever else is refused: 422."""
+"""HTTP statuses by exit code. Other errors map to 422."""
 PLACE = "/drafts"
 
 
 class DraftContext:
-    """Drafts, who knows agents, and how drafts are agreed to."""
+    """Gives draft routes access to the draft store, agent metadata and action confirmation."""
 
     def __init__(self, engine: Engine, head: Head, drafts: Drafts, order_queue: OrderQueue) -> None:
         self.engine, self.head, self.drafts = engine, head, drafts
@@ -47,10 +47,10 @@ class DraftContext:
         self._checked: WeakKeyDictionary[Draft, tuple[tuple[DraftedConfiguration, float], list[DraftProblem]]] = (
             WeakKeyDictionary()
         )
-        """What was found wrong last, and what was looked at then."""
+        """The inputs and result of each draft's last validation."""
 
     def route(self, address: str, work: Callable[[Request], Awaitable[Response]], *methods: str) -> Route:
-        """An address of ours; without methods it is only looked at. What is refused says why."""
+        """Return a route that converts expected errors to error responses. The default method is GET."""
 
         @wraps(work)
         async def answer(request: Request) -> Response:
@@ -58,41 +58,41 @@ class DraftContext:
                 return await work(request)
             except (Failure, LanguageError) as error:
                 if isinstance(error, Failure) and error.rc == exit_codes.DISCONNECT:
-                    raise  # there is no cluster to be told of
+                    raise  # The application's handler reports an unavailable cluster.
                 first, *more = reasons(error)
                 return problem(path_of(request), status_of(error), first[:1].upper() + first[1:], "\n".join(more))
 
         return Route(address, answer, methods=methods or ["GET"])
 
     async def run(self, request: Request, work: Callable[[Picture], Result]) -> Result:
-        """Do something with what the visitor sees of the cluster."""
+        """Call `work` with the user's snapshot in the page thread."""
         watcher = context_of(request).watcher
         return await self.engine.run(lambda: work(watcher.picture()))
 
     async def know(self, request: Request, wanted: Callable[[Picture], Iterable[AgentSpec]]) -> None:
-        """Have the agents asked that the next answer tells of."""
+        """Preload the metadata of the agents that `wanted` returns."""
         await self.agents.know(await self.run(request, wanted), context_of(request).connect)
 
     async def know_draft(self, request: Request) -> None:
-        """The same for all agents of a draft."""
+        """Preload the metadata of all agents in the requested draft."""
         await self.know(request, lambda picture: agents_in(self.view(request, picture)[1]))
 
     def draft(self, request: Request) -> Draft:
-        """The draft that the address names. Raises Failure."""
+        """Return the draft named in the URL. Raises Failure."""
         return self.drafts.find(request.path_params["draft"], context_of(request).user)
 
     def view(self, request: Request, picture: Picture) -> tuple[Draft, DraftedConfiguration]:
-        """The same, and what it makes of the configuration in force."""
+        """Return the requested draft and the result of merging it into the active configuration."""
         draft = self.draft(request)
         return draft, draft.view(picture.copy.base)
 
     def told(self, request: Request, picture: Picture) -> DraftView:
-        """All of it, as values."""
+        """Return the view model of the requested draft."""
         draft, view = self.view(request, picture)
         return told(draft, view, self.problems(request, picture), self.drafts.others(draft.user))
 
     def problems(self, request: Request, picture: Picture) -> list[DraftProblem]:
-        """What is wrong with it, errors first."""
+        """Return the validation problems of the requested draft, errors first."""
         draft, view = self.view(request, picture)
         looked_at = view, self.agents.since
         known = self._checked.get(draft)
@@ -102,9 +102,9 @@ class DraftContext:
         return known[1]
 
     async def effects(self, request: Request, within_s: float) -> Shown | None:
-        """What the cluster would do, and what agrees to it; None: that is not known yet.
+        """Return the draft's preview, or None if it is not ready in time.
 
-        Raises Failure where it can't be applied.
+        Raise Failure if the draft cannot be applied.
         """
         order = await self.run(request, lambda picture: self._order(request, picture))
         return await self.agreeing.shown(context_of(request), order, within_s)
@@ -121,15 +121,15 @@ class DraftContext:
     def page(
         self, request: Request, picture: Picture, template: str, status: int = 200, **values: object
     ) -> HTMLResponse:
-        """A page of ours."""
+        """Render a page in the Configuration section."""
         return HTMLResponse(render(template, place=PLACE, **self.head(picture, request), **values), status)
 
 
 def reasons(error: Failure | LanguageError) -> list[str]:
-    """Why something was refused, the sentence first."""
+    """Return an error's message followed by its details."""
     return [error.text, *error.details] if isinstance(error, Failure) else [str(error), *error.pointer()]
 
 
 def status_of(error: Failure | LanguageError) -> int:
-    """The same as HTTP has it."""
+    """Return the HTTP status for an error."""
     return STATUS.get(error.rc, 422) if isinstance(error, Failure) else 422

@@ -1,4 +1,4 @@
-"""The page that changes one object, or makes one: as a form, as lines, or as XML."""
+"""The editor page for one configuration object, as a form, crm syntax or XML."""
 
 from __future__ import annotations
 
@@ -31,13 +31,12 @@ _USUAL = ("IPaddr2", "Filesystem", "LVM-activate", "apache", "nginx", "pgsql", "
 
 
 class Editing:
-    """The addresses: `new` begins a draft with what is saved there."""
+    """The routes of the object editor. Saving at /drafts/new creates a draft."""
 
     def __init__(self, room: DraftContext) -> None:
         self._room = room
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [
             self._room.route(f"{PLACE}/new", self._show, "GET"),
             self._room.route(f"{PLACE}/new", self._save, "POST"),
@@ -55,7 +54,7 @@ class Editing:
         return await self._room.run(request, lambda picture: self._page(request, picture, subject, view, {}, []))
 
     def _agents(self, request: Request, picture: Picture) -> Response:
-        """Which agent a new resource is to have."""
+        """Show the page for choosing a new resource's agent."""
         text = request.query_params.get("text", "").strip()
         names = [name for name in all_agents() if text.lower() in name.lower()]
         usual = [name for name in _USUAL if name in names]
@@ -77,14 +76,14 @@ class Editing:
         return self._room.draft(request) if "draft" in request.path_params else None
 
     def _copy(self, request: Request, picture: Picture) -> WorkingCopy:
-        """What is to be changed: the draft's configuration, or that in force."""
+        """Return the draft's configuration, or the active one if there is no draft yet."""
         draft = self._draft(request)
         return picture.copy if draft is None else draft.view(picture.copy.base).copy
 
     def _page(
         self, request: Request, picture: Picture, subject: EditTarget, view: str, given: dict[str, str], why: list[str]
     ) -> Response:
-        """What somebody has typed stays, whatever is wrong with it."""
+        """Render the editor, preserving submitted values even if they are invalid."""
         copy, draft = self._copy(request, picture), self._draft(request)
         there = opened(copy, subject, self._room.agents.of)
         parts = form(copy, there, self._room.agents.of)
@@ -103,7 +102,7 @@ class Editing:
         )  # fmt: skip
 
     async def _save(self, request: Request) -> Response:
-        """Take a step in the draft. What is wrong keeps from it once: whoever knows better saves again."""
+        """Save an edit to the draft. Invalid form values are rejected unless the user chooses to save anyway."""
         given = await form_of(request, CONFIGURATION_BYTES_MAX)
         subject, view = _subject(given), given.get("view", "form")
         await self._know(request, subject)
@@ -146,7 +145,7 @@ def _subject(given: dict[str, str]) -> EditTarget:
 
 
 def _asked(subject: EditTarget) -> dict[str, str]:
-    """What leads to the same subject again."""
+    """Return the query parameters that reopen the same edit target."""
     return {name: value for name, value in msgspec.structs.asdict(subject).items() if value}
 
 
@@ -155,5 +154,5 @@ def _text(copy: WorkingCopy, there: OpenedObject, view: str) -> str:
 
 
 def _open(drafts: list[Draft]) -> list[Draft]:
-    """Those that could get one more change."""
+    """Return the drafts that have unapplied changes."""
     return [each for each in drafts if each.stage.names and not each.is_applied]

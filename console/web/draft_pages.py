@@ -1,4 +1,4 @@
-"""The pages of drafts: all that somebody has, and one with its changes, its problems and what it leads to."""
+"""The pages that list a user's drafts and show a draft's changes, problems and preview."""
 
 from __future__ import annotations
 
@@ -30,17 +30,16 @@ from manage.ground.failure import Failure
 
 LISTED_MAX = 500
 COMPARED_MAX = 5
-"""So many of somebody's drafts are compared with what holds now where all are listed: that takes a while for each."""
+"""The number of drafts checked for conflicts in the list. Each check requires a slow merge."""
 
 
 class DraftPages:
-    """The addresses."""
+    """The routes for listing, reviewing and restoring drafts."""
 
     def __init__(self, room: DraftContext) -> None:
         self._room = room
 
     def routes(self) -> list[Route]:
-        """For the application. What a page asks for is done by POST alone."""
         return [
             self._room.route(PLACE, self._all, "GET"),
             self._room.route(PLACE, self._bring_back, "POST"),
@@ -51,7 +50,7 @@ class DraftPages:
         ]
 
     async def _all(self, request: Request) -> Response:
-        """What somebody has begun, and what there is to change."""
+        """Show the user's drafts and the objects that can be edited."""
         text = request.query_params.get("text", "").strip()
 
         def make(picture: Picture) -> Response:
@@ -84,7 +83,7 @@ class DraftPages:
 
     async def _one(self, request: Request) -> Response:
         name = request.path_params["draft"]
-        if "." in name:  # what an order to apply it is about
+        if "." in name:  # Links from an apply action use DRAFT.STAGE.
             return RedirectResponse(f"{PLACE}/{quote(name.partition('.')[0])}", 303)
         try:
             return await self._shown(request)
@@ -96,7 +95,7 @@ class DraftPages:
         )
 
     async def _shown(self, request: Request, refused: Failure | LanguageError | None = None) -> Response:
-        """The draft as it is, with what it leads to. `refused`: what was not done, and why."""
+        """Render a draft with its preview. `refused` is an error from the user's last request."""
         await self._room.know_draft(request)
         shown, why_not = None, list[str]()
         told = await self._room.run(request, lambda picture: self._room.told(request, picture))
@@ -120,7 +119,7 @@ class DraftPages:
         return await self._room.run(request, make)
 
     async def _do(self, request: Request) -> Response:
-        """Undo, redo, decide, leave an object as it was, remove one, or throw all away."""
+        """Handle a button on a draft's page: undo, redo, resolve, revert, remove, discard or restore."""
         given = await form_of(request)
 
         def work(picture: Picture) -> str:
@@ -129,7 +128,7 @@ class DraftPages:
             draft, now, name = self._room.draft(request), picture.copy.base, given.get("name", "")
             match given.get("do"):
                 case "back":
-                    pass  # that was all
+                    pass  # The draft was restored above.
                 case "undo":
                     draft.undo()
                 case "redo":
@@ -161,7 +160,7 @@ class DraftPages:
         return await self._room.run(request, make)
 
     async def _bring_back(self, request: Request) -> Response:
-        """A draft that only the browser has any more."""
+        """Restore a draft from the browser's backup."""
         given = await form_of(request, CONFIGURATION_BYTES_MAX)
         try:
             kept = from_json(given.get("kept", ""), BrowserCopy)

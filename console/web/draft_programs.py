@@ -1,4 +1,4 @@
-"""The configuration and drafts for programs: JSON, lines of the shell, or XML."""
+"""The REST API for drafts, which accepts JSON, crm syntax and XML."""
 
 from __future__ import annotations
 
@@ -32,14 +32,14 @@ from manage.ground.failure import Failure
 
 Result = TypeVar("Result")
 PROGRAM_S = 100.0
-"""A program waits so long for what a draft would lead to."""
+"""How long an API request waits for a draft's preview."""
 DRAFTS = f"{API}v1/drafts"
 _ONE = f"{DRAFTS}/{{draft}}"
 _OBJECT = f"{_ONE}/objects/{{name}}"
 
 
 class Resolution(msgspec.Struct, forbid_unknown_fields=True):
-    """What becomes of an object that two have changed."""
+    """A request to resolve a conflict in a draft."""
 
     name: str
     whose: str
@@ -47,23 +47,22 @@ class Resolution(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Commit(msgspec.Struct, forbid_unknown_fields=True):
-    """The agreement to what `effects` has told."""
+    """A request to apply a draft, with the `expect` token from its preview."""
 
     expect: str
     confirm: str = ""
-    """What has to be typed for it, where `effects` says so."""
+    """The confirmation text, if the preview requires one."""
     force: bool = False
-    """Although something is wrong with it."""
+    """Whether to apply the draft despite validation errors."""
 
 
 class DraftPrograms:
-    """The addresses."""
+    """The API endpoints for creating, editing and applying drafts."""
 
     def __init__(self, room: DraftContext) -> None:
         self._room = room
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [
             self._room.route(DRAFTS, self._all, "GET"),
             self._room.route(DRAFTS, self._begin, "POST"),
@@ -83,12 +82,12 @@ class DraftPrograms:
         ]
 
     async def _all(self, request: Request) -> Response:
-        """Your drafts."""
+        """List the user's drafts."""
         mine = await self._room.run(request, lambda picture: self._room.drafts.of(context_of(request).user))
         return _json({"drafts": [{"id": each.name, "names": each.stage.names, "used": each.used} for each in mine]})
 
     async def _begin(self, request: Request) -> Response:
-        """A new one, with the lines that were sent."""
+        """Create a draft from the crm syntax in the request body."""
         text, user = await _text(request), context_of(request).user
 
         def make(picture: Picture) -> str:
@@ -105,18 +104,18 @@ class DraftPrograms:
         return answer
 
     async def _told(self, request: Request) -> Response:
-        """A draft: its changes, its problems, and what has to be decided."""
+        """Return a draft with its changes, problems and conflicts."""
         await self._room.know_draft(request)
         return _json(await self._room.run(request, lambda picture: self._room.told(request, picture)))
 
     async def _drop(self, request: Request) -> Response:
-        """Throw a draft away."""
+        """Discard a draft."""
         name, user = request.path_params["draft"], context_of(request).user
         await self._room.run(request, lambda picture: self._room.drafts.drop(name, user))
         return Response(status_code=204)
 
     async def _object(self, request: Request) -> Response:
-        """An object as the draft has it: JSON, lines or XML."""
+        """Return an object in a draft as JSON, crm syntax or XML."""
 
         def make(picture: Picture) -> Response:
             copy = self._room.view(request, picture)[1].copy
@@ -125,7 +124,7 @@ class DraftPrograms:
         return await self._room.run(request, make)
 
     async def _put(self, request: Request) -> Response:
-        """Let an object be what is sent: its line, its XML, or values by the names that its form has."""
+        """Set an object from crm syntax, XML or a JSON map of form fields."""
         name, kind = request.path_params["name"], request.headers.get("content-type", "").partition(";")[0].strip()
         views = {**dict.fromkeys(LINES, "text"), **dict.fromkeys(XML, "xml"), "application/json": "form"}
         if kind not in views:
@@ -142,12 +141,12 @@ class DraftPrograms:
         return await self._change(request, name, work)
 
     async def _remove(self, request: Request) -> Response:
-        """Take an object away."""
+        """Delete an object in a draft."""
         name = request.path_params["name"]
         return await self._change(request, f"{name} removed", lambda copy: remove(copy, name))
 
     async def _lines(self, request: Request) -> Response:
-        """Add lines, as `crm configure load update` does."""
+        """Add or update objects, as `crm configure load update` does."""
         text = await _text(request)
         return await self._change(request, "lines", lambda copy: add_lines(copy, text))
 
@@ -156,17 +155,17 @@ class DraftPrograms:
         return await self._told(request)
 
     async def _undo(self, request: Request) -> Response:
-        """Take the last step back."""
+        """Undo the last edit of a draft."""
         await self._room.run(request, lambda picture: self._room.draft(request).undo())
         return await self._told(request)
 
     async def _redo(self, request: Request) -> Response:
-        """Take a step again that was taken back."""
+        """Redo the last undone edit of a draft."""
         await self._room.run(request, lambda picture: self._room.draft(request).redo())
         return await self._told(request)
 
     async def _decide(self, request: Request) -> Response:
-        """Let an object that two have changed be theirs or yours."""
+        """Resolve a conflict by keeping the cluster's or the draft's version."""
         told = _decoded(await _text(request), Resolution)
 
         def work(picture: Picture) -> None:
@@ -176,25 +175,25 @@ class DraftPrograms:
         return await self._told(request)
 
     async def _changes(self, request: Request) -> Response:
-        """What differs from the configuration in force."""
+        """Return the differences between a draft and the active configuration."""
         await self._room.know_draft(request)
         told = await self._room.run(request, lambda picture: self._room.told(request, picture))
         return _json({"contradictions": told.contradictions, "objects": told.objects})
 
     async def _problems(self, request: Request) -> Response:
-        """What is wrong with it, errors first."""
+        """Return a draft's validation problems, errors first."""
         await self._room.know_draft(request)
         return _json({"problems": await self._room.run(request, lambda picture: self._room.problems(request, picture))})
 
     async def _effects(self, request: Request) -> Response:
-        """What the cluster would do, and `expect`, which agrees to it."""
+        """Return a draft's preview and the `expect` token that confirms it."""
         found = await self._room.effects(request, PROGRAM_S)
         if found is None:
             raise Failure(exit_codes.TIMEOUT, f"what follows was not found out within {PROGRAM_S:g} s")
         return _json(found)
 
     async def _commit(self, request: Request) -> Response:
-        """Apply it. With `If-Match` only onto that version of the configuration."""
+        """Apply a draft. With `If-Match`, apply it only to that configuration version."""
         told, wanted = _decoded(await _text(request), Commit), request.headers.get("if-match", "*")
         agreement = self._room.order_queue.agreement(told.expect, context_of(request).user)
         if agreement.order.action != APPLY or agreement.order.name.partition(".")[0] != self._room.draft(request).name:

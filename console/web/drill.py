@@ -1,4 +1,4 @@
-"""The addresses of 'Every loss', beside 'What if'. One forecast is made at a time, for all who look."""
+"""Routes for the failure drill. One forecast runs at a time, and all viewers share it."""
 
 from __future__ import annotations
 
@@ -36,13 +36,13 @@ from manage.ground.failure import Failure
 
 PLACE = "/drill"
 FRESH_S = 10.0
-"""So long a forecast holds for the same document: answers of devices and links change without it."""
+"""How long a forecast is reused for an unchanged CIB. Fence device and link states can change independently."""
 RESTS = 3
-"""A page is given the last one for so many times as long as that took, however much changes."""
+"""Pages reuse a slow forecast for this multiple of its run time, even if the CIB changes."""
 
 
 class DrillRoutes:
-    """The page, and the same for programs."""
+    """The page and API endpoint for the failure drill."""
 
     def __init__(self, engine: Engine, head: Head) -> None:
         self._engine, self._head = engine, head
@@ -50,11 +50,10 @@ class DrillRoutes:
         self._making: asyncio.Task[None] | None = None
         self._last: Losses | Failure | None = None
         self._of: object = None
-        """What the last one is of."""
+        """Identifies the CIB on which the last forecast was based."""
         self._ended = self._took_s = 0.0
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._tell)]
 
     async def _show(self, request: Request) -> Response:
@@ -81,7 +80,7 @@ class DrillRoutes:
 
     async def _tell(self, request: Request) -> Response:
         visitor = context_of(request)
-        if self._making is not None and not self._making.done():  # it may be of a state before the question
+        if self._making is not None and not self._making.done():  # The running forecast may predate this request.
             await asyncio.wait((self._making,))
         if not await self._renew(visitor, what_if.PROGRAM_S, rests=False):
             return problem(request.url.path, 504, f"The answer was not found within {what_if.PROGRAM_S:g} s")
@@ -90,7 +89,10 @@ class DrillRoutes:
         return Response(msgspec.json.encode(self._last), media_type="application/json")
 
     async def _renew(self, visitor: RequestContext, within_s: float, *, rests: bool) -> bool:
-        """Returns whether the last one is of now. Raises Failure, for all who may not see it too."""
+        """Refresh the forecast if needed, and return whether it is current.
+
+        Raise Failure if the user may not see it.
+        """
         state = await self._engine.run(lambda: _state_of(visitor))
         if self._making is None or self._making.done():
             age_s = time.monotonic() - self._ended
@@ -111,7 +113,7 @@ class DrillRoutes:
             evidence, nightly = await _gathered(visitor.sight.follower) if visitor.sight else (Evidence(), None)
 
             def prepare() -> Callable[[], Losses]:
-                _state_of(visitor)  # the access lists may be others by now
+                _state_of(visitor)  # The ACLs may have changed in the meantime.
                 reading = visitor.watcher.picture().reading
                 known = msgspec.structs.replace(evidence, fencings=tuple(reading.live.fencing if reading.live else ()))
                 return partial(losses, reading.document, known, reading.at, nightly)
@@ -124,7 +126,7 @@ class DrillRoutes:
 
 
 def _state_of(visitor: RequestContext) -> object:
-    """Another one for another document. Raises Failure."""
+    """Return a value that identifies the current CIB. Raise Failure if the user cannot read all of it."""
     reading = visitor.watcher.picture().reading
     if reading.part is not None:
         raise Failure(
@@ -134,7 +136,7 @@ def _state_of(visitor: RequestContext) -> object:
 
 
 async def _gathered(feed: ClusterFeed) -> tuple[Evidence, Drilled | None]:
-    """What the members know already; what one does not tell is left out."""
+    """Collect recorded starts, fence tests and the last nightly drill from the members that respond."""
     turns, status = asyncio.Semaphore(AT_ONCE), feed.contact.messaging
     starts: list[Starts] = []
     checks: list[FencingChecked] = []

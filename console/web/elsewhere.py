@@ -1,4 +1,4 @@
-"""What other nodes say of the cluster, for whoever looks at the console of one that has lost it."""
+"""Shows the status from other nodes when the local controller is not responding."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ from ipc.decoding import from_json
 from manage.ground.failure import Failure
 
 FRESH_S = 12
-"""What is older than that the other node does not know any more either."""
+"""The age beyond which another node's status is also considered stale."""
 _KEPT_S = 3.0
-"""For so long one answer is enough for all windows of a user, who ask with each sign of life."""
+"""How long a response is shared between a user's tabs, which each poll on every tick."""
 
 
 Answer = TypeVar("Answer")
@@ -37,26 +37,25 @@ class _Nodes(msgspec.Struct):
 
 
 class Seen(msgspec.Struct, frozen=True):
-    """The cluster as another node sees it; `node` is empty where none could say anything."""
+    """The cluster status as reported by another node. `node` is empty if no node had current data."""
 
     node: str = ""
     overview: Overview | None = None
     health: Health | None = None
     nodes: list[Node] = []
     silent: list[str] = []
-    """Why each of the others said nothing, in sentences."""
+    """The errors from the nodes that had no current data."""
 
 
 class Elsewhere:
-    """The page, and the same for programs."""
+    """The page and API endpoint for the status from other nodes."""
 
     def __init__(self, engine: Engine, head: Head) -> None:
         self._engine, self._head = engine, head
         self._seen: dict[str, tuple[float, asyncio.Task[Seen]]] = {}
-        """By user."""
+        """The start time and task of each user's latest query."""
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [Route("/elsewhere", self._show), Route(f"{API}v1/elsewhere", self._tell)]
 
     async def _show(self, request: Request) -> Response:
@@ -72,7 +71,7 @@ class Elsewhere:
         return Response(msgspec.json.encode(await self._ask(request)), media_type="application/json")
 
     async def _ask(self, request: Request) -> Seen:
-        """Raises HTTPException where there is nobody to be asked."""
+        """Return the status from another node. Raise HTTPException if the console has no live cluster."""
         visitor, now = context_of(request), time.monotonic()
         if visitor.ask is None:
             raise HTTPException(404, "No cluster is behind these pages: there are no other nodes to ask")
@@ -110,7 +109,7 @@ class Elsewhere:
 
 
 async def _answer(visitor: RequestContext, node: str, path: str, kind: type[Answer]) -> Answer | str:
-    """What a node says, or why it does not."""
+    """Query a node's API, and return the decoded response or an error message."""
     assert visitor.ask is not None
     try:
         return from_json(await visitor.ask(node, f"{API}v1/{path}"), kind)

@@ -1,4 +1,4 @@
-"""The groups of users, which access lists name too. A directory service may be asked for them, and be away."""
+"""Looks up users' Unix groups for ACL checks without blocking on an unavailable directory service."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ from ipc.accounts import groups_of
 
 HOLDS_S = 60.0
 ANSWER_S = 2.0
-"""Nobody waits longer. Until there is an answer the last one holds, or none: the controller has the last word."""
+"""The lookup timeout, after which cached groups or none are used. This is safe because the controller enforces ACLs."""
 
 
 class Groups:
-    """Those that were found last."""
+    """A cache of users' group memberships."""
 
     def __init__(self) -> None:
         self._known: dict[str, tuple[float, tuple[str, ...]]] = {}
         self._asking: dict[str, asyncio.Task[None]] = {}
 
     async def of(self, users: Iterable[str]) -> dict[str, tuple[str, ...]]:
-        """The groups of each."""
+        """Return the groups of each user."""
         names, now = list(users), time.monotonic()
         old = [name for name in names if self._known.get(name, (0.0, ()))[0] <= now]
         for name in old:

@@ -1,4 +1,4 @@
-"""What every request has to pass, and what every answer carries."""
+"""Middleware for authentication, CSRF protection, rate limits, idempotency and security headers."""
 
 from __future__ import annotations
 
@@ -37,10 +37,10 @@ _HEADERS = {
 
 
 class RequestGuard:
-    """Around the application. `hosts`: the names and ports by which it may be called; empty: any.
+    """ASGI middleware that checks every request before it reaches the application.
 
-    A page of somebody else can have its own name lead to this machine. It is then asked for by that name, and refused.
-    Where a certificate and a cookie of one host stand before that, the console has whatever names lead to it.
+    `hosts` lists the accepted Host headers, which prevents DNS rebinding. An empty list accepts any host. That is safe
+    with TLS and a host-only cookie.
     """
 
     def __init__(
@@ -50,7 +50,6 @@ class RequestGuard:
         self._shares, self._once = shares or LoginQuotas(), Idempotency()
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Answer one request."""
         if scope["type"] != "http":
             return
 
@@ -75,14 +74,14 @@ class RequestGuard:
         await (answer or self._application)(scope, receive, guarded)
 
     async def _serve(self, visitor: RequestContext, request: Request, send: Send) -> None:
-        """Answer somebody who was let in, within what he may have."""
+        """Serve an authenticated request within the session's quotas."""
         scope, path = request.scope, path_of(request)
         caller = scope.get("state", {}).get(CALLER)
         if isinstance(caller, Caller):
             caller.is_known()
         request.state.visitor = visitor
         try:
-            if not visitor.session:  # one person, who started it for himself
+            if not visitor.session:  # The single-user console has no quotas.
                 await self._answer(visitor, request, send)
                 return
             async with self._shares.one(visitor.session, path):
@@ -91,7 +90,7 @@ class RequestGuard:
             refused = problem(path, 429, str(error), "It goes on in a moment.")
             refused.headers["retry-after"] = str(error.wait_s)
             if request.method == "GET":
-                refused.headers["refresh"] = str(error.wait_s)  # browsers do not look at the other one
+                refused.headers["refresh"] = str(error.wait_s)  # Browsers ignore Retry-After.
             await refused(scope, request.receive, send)
 
     async def _answer(self, visitor: RequestContext, request: Request, send: Send) -> None:
@@ -107,7 +106,7 @@ class RequestGuard:
             await refused(scope, request.receive, send)
 
     def _refusal(self, request: Request) -> Response | None:
-        """The answer to what nobody may ask."""
+        """Return an error response for a wrong Host header or a cross-origin write, otherwise None."""
         headers, path = request.headers, path_of(request)
         if self._hosts and headers.getlist("host") not in [[host] for host in self._hosts]:
             return problem(
@@ -120,7 +119,7 @@ class RequestGuard:
 
 
 def _is_from_here(request: Request) -> bool:
-    """Whether one of our own pages asks, and not somebody else's that the same browser shows."""
+    """Return whether a request comes from the console's own pages or from an API client with credentials."""
     headers = request.headers
     if "sec-fetch-site" in headers:
         return headers["sec-fetch-site"] == "same-origin"
@@ -129,20 +128,19 @@ def _is_from_here(request: Request) -> bool:
     return "authorization" in headers
 
 
-# Requests that may be sent again: the same `Idempotency-Key` gets the same answer, and nothing is done twice.
-#
-# A phone that has lost its line does not know whether its order arrived.
+# A request that is repeated with the same `Idempotency-Key` gets the stored response and does not run again. A client
+# that lost its connection can therefore retry safely.
 
 
 KEPT_S = 600.0
 KEPT_BYTES_MAX = 16 << 20
-"""Of all answers; the oldest are forgotten first."""
+"""The total size limit of stored responses. The oldest are evicted first."""
 KEY_MAX = 255
 
 
 @dataclass
 class _Answer:
-    """What was answered to one request. `asked`: a digest of that."""
+    """A stored response. `asked` is a digest of its request."""
 
     asked: bytes
     at: float
@@ -152,13 +150,13 @@ class _Answer:
 
 
 class Idempotency:
-    """Answers of the last minutes, by user and key."""
+    """Stores recent responses by user and idempotency key."""
 
     def __init__(self) -> None:
         self._answers: dict[tuple[str, str], _Answer] = {}
 
     async def answer(self, user: str, key: str, body: bytes, application: ASGIApp, scope: Scope, send: Send) -> None:
-        """Have the application answer, or say again what it did. Raises HTTPException."""
+        """Run a request, or replay its stored response. Raises HTTPException."""
         if len(key) > KEY_MAX:
             raise HTTPException(400, f"Idempotency-Key: expected at most {KEY_MAX} characters, found {len(key)}")
         self._forget()
@@ -183,11 +181,11 @@ class Idempotency:
 
         async def receive() -> Message:
             if not bodies:
-                await asyncio.Event().wait()  # that the browser is gone changes nothing: it asks again
+                await asyncio.Event().wait()  # Ignore disconnects, because the client will retry.
             return {"type": "http.request", "body": bodies.pop(), "more_body": False}
 
         async def keep(message: Message) -> None:
-            messages.append(dict(message))  # it is given headers on its way out
+            messages.append(dict(message))  # Copy it, because outer layers add headers.
             await send(message)
 
         self._answers[name] = answer
@@ -210,31 +208,32 @@ class Idempotency:
 
 
 def _is_final(messages: list[Message]) -> bool:
-    """Whether sending it again would come to nothing else: it was not refused for the time being."""
+    """Return whether a response is final, rather than a temporary error that a retry could resolve."""
     status = messages[0].get("status", 500) if messages else 500
     return status < 500 and status not in (408, 429)
 
 
-# What one login may have at the same time, so that others get their part of the node too.
+# Per-session quotas, which prevent one session from monopolising the console.
 
 
 REQUESTS_PER_S = 20
-"""Of one login; as many may come at once."""
+"""The request rate and burst size per session."""
 STREAMS_MAX = 4
 PREVIEWS_MAX = 4
-"""Of all; of one login there is one at a time."""
+"""The limit on concurrent previews across all sessions. Each session may run one."""
 PATIENCE_S = 5.0
-"""So long a preview waits for its turn."""
+"""How long a preview waits for a free slot."""
 IDLE_S = 60.0
 STREAM = "/api/v1/events"
 PREVIEWS = re.compile(r"/api/v1/(?:previews|what-if|drafts/[^/]+/effects)")
-"""What has a program wait until the policy engine has decided about a copy. Pages are none of them: they answer within
-seconds in any case, and nobody who has to act is told to wait.
+"""The API paths that block on a simulation.
+
+Pages are exempt, because they always respond within seconds and must not delay an urgent action.
 """
 
 
 class TooMuch(Exception):
-    """What was asked has to wait. The text says what there is too much of; `wait_s` is when to try again."""
+    """Raised when a quota is exceeded. `wait_s` is the suggested retry delay."""
 
     def __init__(self, text: str, wait_s: int = 1) -> None:
         super().__init__(text)
@@ -243,7 +242,7 @@ class TooMuch(Exception):
 
 @dataclass
 class _Login:
-    """What one login has. `left`: requests that it may still send at `at`."""
+    """One session's quota usage. `left` is the number of requests that it could still send at time `at`."""
 
     left: float
     at: float
@@ -253,7 +252,7 @@ class _Login:
 
 
 class LoginQuotas:
-    """All logins of a console."""
+    """Enforces the request, stream and preview limits of all sessions."""
 
     def __init__(self, requests_per_s: int = REQUESTS_PER_S, clock: Callable[[], float] = time.monotonic) -> None:
         self._rate, self._clock = requests_per_s, clock
@@ -262,7 +261,7 @@ class LoginQuotas:
 
     @asynccontextmanager
     async def one(self, login: str, path: str) -> AsyncIterator[None]:
-        """Answer one request of a login meanwhile. Raises TooMuch."""
+        """Reserve quota for the duration of one request. Raises `TooMuch`."""
         mine = self._taken(login)
         mine.open += 1
         try:
@@ -278,7 +277,7 @@ class LoginQuotas:
             mine.open -= 1
 
     def _taken(self, login: str) -> _Login:
-        """One request less that this login may send."""
+        """Charge one request to a session's rate limit and return its usage record."""
         now = self._clock()
         if login not in self._logins:
             self._logins = {name: one for name, one in self._logins.items() if one.open or now - one.at < IDLE_S}

@@ -1,4 +1,4 @@
-"""What modules that make pages are given, to fill the frame of all pages (`templates/frame.html`)."""
+"""The type of the function that supplies values to the shared page layout, `templates/frame.html`."""
 
 from __future__ import annotations
 
@@ -9,4 +9,4 @@ from starlette.requests import Request
 from console.picture import Picture
 
 Head = Callable[[Picture, Request], dict[str, object]]
-"""The values that the frame of all pages needs."""
+"""A function that returns the template values for the page header and footer."""

@@ -1,4 +1,4 @@
-"""The past as a request asks for it: which time, whose, and about what. Pages and programs get the same."""
+"""History queries shared by the pages and the API."""
 
 from __future__ import annotations
 
@@ -31,21 +31,21 @@ from manage.ground.failure import Failure
 from manage.simulation.explanation import text_lines
 
 NOW = "now"
-"""In the place of a version: the configuration in force."""
+"""The pseudo-version that selects the active configuration."""
 MAKERS_S = 0.5
-"""So long the first page waits to learn who has ordered a standby or a maintenance."""
+"""How long the Status page waits to find out who requested a standby or maintenance."""
 
 
 class Then(Struct, frozen=True):
-    """A resource as it was when a decision was made."""
+    """A resource's state and placement explanation in a past transition."""
 
     id: str
-    """Of the decision."""
+    """The ID of the transition."""
     at: int
     node: str
-    """About which it was asked; empty: about none."""
+    """The node that the explanation is about, if one was requested."""
     lines: list[str]
-    """Why it was placed so."""
+    """The placement explanation."""
     details: ResourceDetails
 
 
@@ -57,22 +57,22 @@ class ReportDownload(Struct, frozen=True):
 
 
 class HistoryAnswers:
-    """Answers for the visitor of a request. Everything raises Failure, and HTTPException for what can't be meant."""
+    """Runs history queries as the requesting user. Methods raise Failure, or HTTPException for invalid parameters."""
 
     def __init__(self, engine: Engine, undoing: Undoing) -> None:
         self._engine, self._undoing = engine, undoing
         self._everywhere = ClusterHistory()
         self._memory = FileCache()
         self._made: tuple[tuple[int, int], list[Version]] = (-1, 0), []
-        """This node's versions, with the number of the newest."""
+        """The newest version number and the cached list of this node's configuration versions."""
 
     async def place(self, request: Request) -> HistoryPlace:
-        """What there is to be asked."""
+        """Return the nodes or report from which history is available."""
         visitor = context_of(request)
         return await self._everywhere.whole(await self._engine.run(lambda: place_of(visitor)))
 
     async def story(self, request: Request) -> Story:
-        """What happened."""
+        """Return the event timeline for the requested time range."""
         place = await self.place(request)
         wanted = wanted_in(request, place)
         path = path_here("history", **asked_frame(request, place), kind=",".join(wanted.kinds))
@@ -84,7 +84,7 @@ class HistoryAnswers:
         return together(found.parts, wanted, found.missing)
 
     async def lines(self, request: Request) -> Lines:
-        """What the logs say; with `node` that of one alone."""
+        """Return the log entries of all nodes, or of the node in the query string."""
         place = await self.place(request)
         since, until = frame_in(request, place)
         given = request.query_params
@@ -100,7 +100,7 @@ class HistoryAnswers:
         return all_lines(found.parts, since, found.missing)
 
     async def report(self, request: Request) -> ReportDownload | ReportPart:
-        """All of that to take away, in the form of `crm report`; of one node where another console asks."""
+        """Build a report in the format of `crm report`. Another console receives only this node's part."""
         place = await self.place(request)
         since, until = frame_in(request, place)
         current = b"" if place.source is not None else await self._engine.run(lambda: _document(request))
@@ -115,7 +115,7 @@ class HistoryAnswers:
         return ReportDownload(f"{name}.tar.gz", content)
 
     async def decision(self, request: Request) -> Decision:
-        """One transition: NODE:NUMBER."""
+        """Return the transition that the URL names as NODE:NUMBER."""
         place, (node, number) = await self.place(request), _decision_in(request)
         path = path_here(f"transitions/{quote(f'{node}:{number}', safe='')}")
         return await self._everywhere.ask_one(
@@ -124,7 +124,7 @@ class HistoryAnswers:
         )  # fmt: skip
 
     async def then(self, request: Request) -> Then:
-        """Why a resource was placed so in a transition; with `node`: why there, or not there."""
+        """Explain a resource's placement in a past transition, optionally for one node."""
         place, (node, number) = await self.place(request), _decision_in(request)
         resource, about = request.path_params["resource"], request.query_params.get("node", "")
         path = path_here(
@@ -141,7 +141,7 @@ class HistoryAnswers:
         return await self._everywhere.ask_one(request, place, node, path, Then, own)
 
     async def versions(self, request: Request) -> Versions:
-        """Who changed the configuration."""
+        """Return the archived configuration versions of all nodes."""
         place = await self.place(request)
         found = await self._everywhere.ask(
             request, place, path_here("versions"), Versions,
@@ -151,7 +151,9 @@ class HistoryAnswers:
         return Versions(all_versions(part.versions for part in found.parts), missing)
 
     async def makers(self, request: Request) -> dict[str, Version]:
-        """Who has ordered what findings come of, and when, as far as this node knows it at once."""
+        """Return the configuration versions that caused current findings, if the local archive provides them
+        quickly.
+        """
         visitor = context_of(request)
 
         def wanted() -> tuple[set[str], tuple[int, int]]:
@@ -173,12 +175,12 @@ class HistoryAnswers:
         return makers(deeds, self._made[1]) if self._made[0] == in_force else {}
 
     async def documents(self, request: Request) -> Documents:
-        """A version that this node has kept, for another console: without secrets."""
+        """Return a locally archived version for another console, with secrets masked."""
         place = await self.place(request)
         return for_others(await self._documents(request, place, place.node, request.path_params["version"]))
 
     async def changes(self, request: Request) -> Changes:
-        """One version, and what can be done about it. From then on its user can order that."""
+        """Return a version's diff and undo options, and cache the version so that the user can undo it."""
         place, known = await self.place(request), await self.versions(request)
         chosen = covering(known.versions, request.path_params["version"])
         later = known.versions[: known.versions.index(chosen)]
@@ -197,7 +199,7 @@ class HistoryAnswers:
         return await self._everywhere.reader.run(lambda: compared(told, found, other, document, masked=masked))
 
     async def _version(self, request: Request, place: HistoryPlace, version: Version) -> Documents:
-        """What came of a version, from a node that has kept it."""
+        """Fetch a version and its predecessor from a node that archived them."""
         found = await self._documents(request, place, version.kept_by[0], version.version)
         return replace(found, version=version)
 
@@ -209,7 +211,7 @@ class HistoryAnswers:
 
 
 def _document(request: Request) -> bytes:
-    """The whole document as it is now; empty where none is known."""
+    """Return the current CIB, or empty bytes if it is unavailable."""
     try:
         return context_of(request).watcher.picture().reading.document.to_bytes()
     except Failure:
@@ -217,7 +219,7 @@ def _document(request: Request) -> bytes:
 
 
 def _configuration(request: Request) -> tuple[bytes, bool]:
-    """That in force, and whether it can be changed from here."""
+    """Return the active configuration and whether the user can change it."""
     picture = context_of(request).watcher.picture()
     return picture.reading.document.to_bytes_without_status(), not picture.read_only
 

@@ -1,4 +1,4 @@
-"""The screen 'History': what the cluster did and who changed it, told by all nodes; taking a change back."""
+"""Routes for the History pages: events, logs, transitions and configuration versions."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ from manage.history.timeline import KINDS
 
 HISTORY = "/history"
 FRAMES = (("1h", "hour"), ("12h", "12 hours"), ("24h", "24 hours"), ("7d", "week"))
-"""Time frames that are chosen by one click."""
+"""The preset time ranges."""
 VIEWS = (("everything", ""), ("what went wrong", "failure,fencing,node,trouble"), ("who changed what", "change"))
-"""And what of them."""
+"""The preset event filters."""
 NO_FILES = (exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.UNIMPLEMENTED)
-"""Nothing but the status tells this visitor what was."""
+"""The errors after which the page falls back to the operation history in the CIB."""
 _STATUS = {
     exit_codes.NO_SUCH: 404,
     exit_codes.USAGE: 400,
@@ -46,15 +46,13 @@ Values = dict[str, object]
 
 
 class Past:
-    """Its pages, and the same for programs."""
+    """The pages and API endpoints for cluster history."""
 
     def __init__(self, engine: Engine, head: Head, undoing: Undoing) -> None:
-        """`undoing`: makes the orders that are given here, for the desk."""
         self._engine, self._head = engine, head
         self._history = HistoryAnswers(engine, undoing)
 
     def routes(self) -> list[Route]:
-        """For the application."""
         asked, decision = self._history, "/transitions/{decision}"
         return [
             Route(HISTORY, self._story),
@@ -76,7 +74,7 @@ class Past:
         ]
 
     async def makers(self, request: Request) -> Values:
-        """What the first page tells of the past."""
+        """Return the template values that link findings on the Status page to configuration versions."""
         return {"makers": await self._history.makers(request)}
 
     def _page(self, template: str, make: Callable[[Request], Awaitable[Values]]) -> Callable[..., Awaitable[Response]]:
@@ -146,14 +144,14 @@ class Past:
         return Response(found.content, media_type="application/gzip", headers=headers)
 
     async def _transitions(self, request: Request) -> Values:
-        """The time line without all else."""
+        """Return only the transitions in the timeline."""
         story = await self._history.story(request)
         told = [one for one in story.happenings if one.kind == "transition"]
         return {"transitions": told, "since": story.since, "more": story.more, "missing": story.missing}
 
 
 def _asked(request: Request, place: HistoryPlace) -> Values:
-    """What the form of the time line shows."""
+    """Return the template values for the timeline's filter form."""
     since, until = frame_in(request, place)
     given = request.query_params
     return {
@@ -174,20 +172,20 @@ def _asked(request: Request, place: HistoryPlace) -> Values:
 
 
 def _last_night(place: HistoryPlace) -> tuple[int, int]:
-    """From six in the evening to eight in the morning; the one that goes on, or the last."""
+    """Return the current or most recent period from 18:00 to 08:00."""
     now = datetime.fromtimestamp(place.now, place.zone)
     evening = now.replace(hour=18, minute=0, second=0, microsecond=0) - timedelta(days=now.hour < 18)
     return int(evening.timestamp()), int((evening + timedelta(hours=14)).timestamp())
 
 
 def _given(request: Request, *names: str) -> str:
-    """A part of the address, for links that change the rest; behind a '&' where there is any."""
+    """Return the named query parameters with a leading '&', for links that preserve them."""
     found = [(name, value) for name, value in request.query_params.multi_items() if name in names and value]
     return f"&{urlencode(found)}" if found else ""
 
 
 def _local(at: float, place: HistoryPlace) -> str:
-    """As a field for a time has it."""
+    """Format a time for a datetime-local input."""
     return datetime.fromtimestamp(int(at), place.zone).strftime("%Y-%m-%dT%H:%M:%S")
 
 
@@ -196,7 +194,7 @@ def _operations(picture: Picture) -> object:
 
 
 async def _chosen(request: Request) -> Response:
-    """From a form to the address of what was chosen in it."""
+    """Redirect the explanation form to the URL of the selected resource."""
     given, decision = request.query_params, request.path_params["decision"]
     node = given.get("node", "")
     address = f"{HISTORY}/transitions/{_part(decision)}/{_part(given.get('resource', ''))}"

@@ -1,4 +1,4 @@
-"""The addresses of incidents. Members tell theirs through the cluster, so that none needs a console for it."""
+"""Routes for incidents. Records are fetched through the cluster, so other nodes need no console."""
 
 from __future__ import annotations
 
@@ -28,17 +28,19 @@ PLACE = f"{HISTORY}/incidents"
 FRAMES = (("24h", "24 hours"), ("7d", "week"), ("30d", "30 days"), ("365d", "year"))
 _USUAL_S = 30 * 86400
 _SAME_MS = 60_000
-"""Nodes notice the same at different times, and their clocks differ."""
+"""The tolerance for finding an incident by its start time.
+
+Nodes detect it at different times, and their clocks differ.
+"""
 
 
 class IncidentRoutes:
-    """The pages, and the same for programs."""
+    """The pages and API endpoint for incidents and availability."""
 
     def __init__(self, engine: Engine, head: Head) -> None:
         self._engine, self._head = engine, head
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [
             Route(PLACE, self._all),
             Route(f"{PLACE}/{{began:int}}", self._one),
@@ -74,7 +76,10 @@ class IncidentRoutes:
         return await self._engine.run(lambda: record(found, request.query_params.get("text", "").strip()))
 
     async def _gather(self, request: Request, place: HistoryPlace, since: int, until: int) -> incidents.Incidents:
-        """Raises Failure."""
+        """Collect the incidents of all nodes.
+
+        Raise Failure if they are unavailable or the user cannot read the whole CIB.
+        """
         source, sight = place.source, context_of(request).sight
         if source is not None:
             return await self._engine.run(lambda: incidents.gather(source, place.nodes, since, until))

@@ -1,4 +1,4 @@
-"""Takes connections from a port: how many there are counts before TLS begins, and before anything is read."""
+"""Accepts TCP connections and enforces connection limits before the TLS handshake."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from crmd.remote_access.limits import block_of
 HANDSHAKE_S = 10.0
 SHUTDOWN_S = 1.0
 PAUSE_S = 0.1
-"""When no descriptor is left for another connection."""
+"""The delay after a failed accept, for example when file descriptors are exhausted."""
 _HEAD_BYTES = 16 << 10
 _HOST = re.compile(rb"\r\nhost: *([\w.:\[\]-]{1,260})\r\n", re.IGNORECASE)
 
 
 async def let_callers_in(listener: socket.socket, server: Server, callers: ConnectionLimits) -> None:
-    """Hand each connection to a server that runs without a port of its own, until cancelled."""
+    """Accept connections and pass them to the HTTP server until cancelled."""
     listener.setblocking(False)
     loop = asyncio.get_running_loop()
     greeting: set[asyncio.Task[None]] = set()
@@ -41,7 +41,7 @@ async def let_callers_in(listener: socket.socket, server: Server, callers: Conne
 
 
 async def _greet(accepted: socket.socket, server: Server, caller: Caller) -> None:
-    """Have the server answer; TLS has to begin within a time."""
+    """Attach a connection to the server with a TLS handshake timeout. Redirect plain HTTP to HTTPS."""
     config = server.config
     protocol = PatientProtocol(config, server.server_state, {}, caller=caller)
     loop = asyncio.get_running_loop()
@@ -63,7 +63,7 @@ async def _greet(accepted: socket.socket, server: Server, caller: Caller) -> Non
 
 
 async def _speaks_plainly(accepted: socket.socket) -> bool:
-    """Whether a request comes in the place of TLS. Raises OSError, also where nothing comes in time."""
+    """Return whether the client sent plain HTTP instead of TLS. Raise OSError on an error or timeout."""
     loop, readable = asyncio.get_running_loop(), asyncio.Event()
     loop.add_reader(accepted, readable.set)
     try:
@@ -74,7 +74,7 @@ async def _speaks_plainly(accepted: socket.socket) -> bool:
 
 
 async def _lead_to_https(accepted: socket.socket) -> None:
-    """To the first page at the same name. Raises OSError."""
+    """Redirect a plain HTTP request to the HTTPS start page on the same host. Raises OSError."""
     loop = asyncio.get_running_loop()
     host = _HOST.search(await loop.sock_recv(accepted, _HEAD_BYTES))
     head = b"307 Temporary Redirect\r\nLocation: https://%s/" % host[1] if host is not None else b"400 Bad Request"

@@ -1,5 +1,4 @@
-"""Who is let in to the console of a node: whoever the privileged process knows, by password, session, token or one-time
-address."""
+"""Authenticates requests to a node's console by password, session cookie, API token or one-time link."""
 
 from __future__ import annotations
 
@@ -30,7 +29,7 @@ from ipc import exit_codes
 
 LOGIN, LOGOUT = "/login", "/logout"
 LOOK = "/look"
-"""Switches a session to looking only, and back."""
+"""The path that turns a session's read-only mode on or off."""
 METRICS = "/metrics"
 _WITHOUT_TLS = (
     "The proxy says that this page was asked for by http://, over which a browser keeps no login and everybody on the "
@@ -40,7 +39,7 @@ _WITHOUT_TLS = (
 
 
 class NodeAuthenticator:
-    """Asks the privileged process about everybody."""
+    """Authenticates each request through the privileged process."""
 
     def __init__(self, privileged: PrivilegedClient, subjects: Subjects) -> None:
         self._privileged, self._subjects = privileged, subjects
@@ -48,7 +47,6 @@ class NodeAuthenticator:
         self._farewells = Logouts(privileged)
 
     async def let_in(self, request: Request) -> RequestContext | Response:
-        """See `Authenticator`."""
         path, token = path_of(request), cookie_of(request, COOKIE)
         if (path.startswith(ENTER) or path == LOGIN) and _comes_without_tls(request):
             return problem(path, 403, "Nobody can log in without HTTPS", _WITHOUT_TLS)
@@ -82,12 +80,15 @@ class NodeAuthenticator:
         return await self._privileged.enter(word, address_of(request), looks_only=looks_only)
 
     async def _looks_only(self, request: Request, token: str, user: str) -> bool:
-        """How a session begins: as the one that it follows, where somebody logs in again to do something."""
+        """Return whether a new session starts read-only.
+
+        A repeated login keeps its mode, and phones default to read-only.
+        """
         known = await self._privileged.check(token) if token else None
         return known.looks_only if isinstance(known, LoggedIn) and known.user == user else is_phone(request)
 
     async def _log_in(self, request: Request, token: str) -> Response:
-        """By a password. Root has none: he gives the address that `crm console open` has printed, and stays here."""
+        """Show or process the login form. Root enters the link from `crm console open` as the password."""
         if request.method != "POST":
             to = _own_path(request.query_params.get("to", "/"))
             known = await self._privileged.check(token) if token else None
@@ -122,7 +123,7 @@ class NodeAuthenticator:
         return await self._answered(answer, _own_path(form.get("to", "/")))
 
     async def _answered(self, answer: LoggedIn | Refused, to: str, user: str = "") -> Response:
-        """On to the page that was asked for, or the form again."""
+        """Redirect to the requested page after a successful login, or show the form with the error."""
         if isinstance(answer, LoggedIn):
             return RedirectResponse(to, 303, {"set-cookie": _kept(answer.token, VALID_S)})
         page = await self._page(to, user, answer.text, 429 if answer.reason == "wait" else 403)
@@ -136,30 +137,31 @@ class NodeAuthenticator:
 
 
 def address_of(request: Request) -> str:
-    """Where the browser is."""
+    """Return the client's IP address."""
     return request.client.host.removeprefix("::ffff:") if request.client is not None else ""
 
 
 def _comes_without_tls(request: Request) -> bool:
-    """Whether the browser would drop the cookie, which is `Secure`.
+    """Return whether the browser would discard the `Secure` session cookie.
 
-    Browsers send Sec-Fetch-Site just where they keep it: to localhost too, or to TLS that ends before the proxy.
+    Browsers send Sec-Fetch-Site only where they accept that cookie. This includes localhost and TLS that terminates in
+    front of the proxy.
     """
     headers = request.headers
     return request.scope["scheme"] == "http" and "x-forwarded-proto" in headers and "sec-fetch-site" not in headers
 
 
 def is_phone(request: Request) -> bool:
-    """Whether a session begins without orders: on a phone a thumb that scrolls presses what it did not mean to.
+    """Return whether the request headers identify a phone. Tablets identify themselves as desktops.
 
-    Browsers say so themselves, before there is a page that could measure the screen. Tablets call themselves computers.
+    Sessions on phones start read-only, because scrolling can press a button by accident.
     """
     said = request.headers.get("sec-ch-ua-mobile")
     return said == "?1" if said is not None else "Mobi" in request.headers.get("user-agent", "")
 
 
 async def _form(request: Request) -> dict[str, str] | Response:
-    """The fields that were sent, or what is wrong with them: no handler of the application is asked for it here."""
+    """Return the submitted form or an error response. The application's exception handlers do not apply here."""
     try:
         return await form_of(request)
     except HTTPException as error:
@@ -167,12 +169,12 @@ async def _form(request: Request) -> dict[str, str] | Response:
 
 
 def _kept(token: str, duration_s: int) -> str:
-    """What has a browser keep a session, which no script can read; for no time: forget it."""
+    """Return the Set-Cookie value for a session. A duration of 0 deletes the cookie."""
     return f"{COOKIE}={token}; Max-Age={duration_s}; Path=/; Secure; HttpOnly; SameSite=Lax"
 
 
 def _refusal(request: Request, refused: Refused | None) -> Response:
-    """The way in for people; for programs why they are not."""
+    """Redirect an unauthenticated browser to the login page, or return an error to an API client."""
     path = path_of(request)
     if path.startswith(API) or path == METRICS or refused is not None:
         title = refused.text if refused is not None else "Nobody is logged in"
@@ -191,7 +193,10 @@ def _refusal(request: Request, refused: Refused | None) -> Response:
 
 
 def _page_before(request: Request) -> str:
-    """Where the form was that came too late: what was typed is kept there."""
+    """Return the page from which a form was submitted after the session expired.
+
+    The browser restores its input there.
+    """
     before = urlsplit(request.headers.get("referer", ""))
     if before.netloc != request.headers.get("host"):
         return "/"
@@ -199,28 +204,28 @@ def _page_before(request: Request) -> str:
 
 
 def _own_path(to: str) -> str:
-    """Where to go after the login: nowhere but to a page of ours."""
+    """Return `to` if it is a local path, otherwise "/". This prevents open redirects."""
     return to if to.startswith("/") and not to.startswith(("//", "/\\")) and to.isprintable() else "/"
 
 
-# Programs, which say with each request who they are: by user and password, or by a token.
+# API clients send a password or token with every request.
 
 
 REMEMBERED_MAX = 100
-"""So many of them need no new login with each request."""
+"""The maximum number of cached API client sessions."""
 
 
 class Programs:
-    """Their sessions."""
+    """Caches the sessions of API clients, so that each request does not need a new login."""
 
     def __init__(self, privileged: PrivilegedClient) -> None:
         self._privileged = privileged
         self._key = secrets.token_bytes(32)
         self._sessions: dict[bytes, str] = {}
-        """By a digest of what they sent as Authorization."""
+        """Session tokens, keyed by a digest of the Authorization header."""
 
     async def known(self, request: Request, address: str) -> LoggedIn | Refused | None:
-        """Who a request says that it is from, with his session; None: it does not say so in a way that there is."""
+        """Authenticate the Authorization header. Return None if it is malformed or its scheme is unsupported."""
         given = request.headers["authorization"]
         key = hmac.digest(self._key, given.encode(), "sha256")
         session = self._sessions.get(key, "")
@@ -232,7 +237,7 @@ class Programs:
         if not isinstance(found, LoggedIn):
             return found
         self._sessions = dict([*self._sessions.items(), (key, found.token)][-REMEMBERED_MAX:])
-        # Who sends the password each time has just given it.
+        # A request that carries the password counts as a fresh login.
         return found if found.is_program else replace(found, at=int(time.time()))
 
     async def _log_in(self, given: str, address: str) -> LoggedIn | Refused | None:
@@ -248,19 +253,17 @@ class Programs:
         return await self._privileged.log_in(user, password, address)
 
 
-# Logins that end on one node end on all: those that are there are told, and who was away asks.
-#
-# Each node keeps in memory which sessions were ended before their time. One that it sees for the first time may have
-# been ended elsewhere while it was away, so it shows it to the others; whoever has it goes on meanwhile.
+# A logout is forwarded to all reachable nodes, which remember it in memory. A node may have missed a logout while it
+# was down, so it checks each new session with its peers. The session remains usable during that check.
 
 
 ASKED = "/api/v1/access/login"
-"""Answers 410 where a login was ended."""
+"""The endpoint that returns 410 for a revoked session."""
 SEEN_MAX = 10_000
 
 
 class Logouts:
-    """Of one console."""
+    """Propagates logouts between the consoles of a cluster."""
 
     def __init__(self, privileged: PrivilegedClient) -> None:
         self._privileged = privileged
@@ -268,7 +271,7 @@ class Logouts:
         self._tasks: set[asyncio.Task[object]] = set()
 
     def meet(self, known: LoggedIn, token: str, visitor: RequestContext) -> None:
-        """Somebody is in: ask the others, if he comes for the first time."""
+        """On a session's first request, check in the background whether another node has revoked it."""
         if known.session in self._seen or visitor.account is None:
             return
         self._seen[known.session] = None
@@ -277,7 +280,7 @@ class Logouts:
         self._do(self._ask(visitor, token))
 
     def leave(self, known: LoggedIn, visitor: RequestContext) -> None:
-        """Somebody has logged out here: tell the others, and wait for nobody."""
+        """Forward a logout to the other nodes in the background."""
         if visitor.account is not None:
             self._do(visitor.account.tell_others(Revocation("session", known.session)))
 

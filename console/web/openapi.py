@@ -1,4 +1,4 @@
-"""The API in the words of OpenAPI, made of the values that it answers with."""
+"""Generates the OpenAPI document from the routes and their response types."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ _PARAMETER = re.compile(r"\{(\w+)(?::\w+)?\}")
 
 
 def describe(routes: Iterable[BaseRoute]) -> dict[str, object]:
-    """The document, for what is served; what has no type of its own is an object."""
+    """Return the OpenAPI document for these routes. Responses without a declared type get an empty schema."""
     prefix = f"{API}v1"
     kinds = [*(kind for _, kind in _ANSWERS.values()), *_QUESTIONS.values(), ProblemDetails]
     schemas, components = msgspec.json.schema_components(kinds, ref_template=_REF)

@@ -1,4 +1,4 @@
-"""What the consoles of other nodes say, asked for the person who asks here, and with his own login."""
+"""An HTTPS client that queries the consoles of other nodes with the requesting user's session."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 
 ANSWER_S = 3.0
-"""For the connection, the question and the whole answer."""
+"""The total timeout for connecting, sending a request and reading the response."""
 ANSWER_BYTES_MAX = 16 << 20
 FOR_NODES = "node.pacekeeper.internal"
-"""By this name another node is asked: it shows the certificate of the cluster then, whatever browsers see."""
+"""The TLS server name that makes a console present its cluster certificate instead of the one for browsers."""
 _CHUNK = 64 << 10
 _STATUS = {
     401: exit_codes.INSUFFICIENT_PRIVILEGES,
@@ -32,21 +32,21 @@ _STATUS = {
     410: exit_codes.EXPIRED,
     429: exit_codes.TRY_AGAIN,
 }
-"""What it means where a console does not answer as it was asked to; else it does not work there now."""
+"""Exit codes by HTTP status. Other statuses mean that the console is unavailable."""
 
 
 class Peers:
-    """The consoles of this cluster, which all answer at the same port."""
+    """A client for the other consoles of this cluster, which must all use the same port."""
 
     def __init__(self, privileged: PrivilegedClient, port: int, addresses: Mapping[str, str] | None = None) -> None:
-        """`addresses`: of the nodes whose names do not lead to them."""
+        """Create the client. `addresses` overrides name resolution for the listed nodes."""
         self._privileged, self._port, self._addresses = privileged, port, addresses or {}
 
     async def ask(self, node: str, path: str, cookie: str, nodes: Collection[str], order: bytes | None = None) -> bytes:
-        """The answer of a node to GET, or to POST with an `order` as JSON. Raises Failure.
+        """Send a GET to a node, or a POST if the JSON body `order` is given, and return the response. Raises Failure.
 
-        `nodes`: those of this cluster, as nobody else is asked. The login is sent only once a certificate of the
-        cluster's own CA has shown who answers there.
+        The node must be in `nodes`. The session cookie is sent only after the peer has presented a certificate from the
+        cluster's CA.
         """
         if node not in nodes:
             raise Failure(exit_codes.NO_SUCH, f"there is no node '{node}'{did_you_mean(node, sorted(nodes))}")
@@ -58,7 +58,7 @@ class Peers:
         return await ask_console((node, self._port), context, path, headers, order, self._addresses.get(node, ""))
 
     async def _context(self) -> ssl.SSLContext:
-        """Raises Failure."""
+        """Return a TLS context that trusts only the cluster's CA. Raises Failure."""
         found = await self._privileged.authority()
         if isinstance(found, Refused):
             raise Failure(exit_codes.CONFIG, f"other nodes can't be told from strangers: {found.text}")
@@ -80,9 +80,10 @@ async def ask_console(
     order: bytes | None = None,
     address: str = "",
 ) -> bytes:
-    """One question. A `context` that checks no names is for a node of this cluster. Raises Failure.
+    """Send one request to a console and return the response body. Raises Failure.
 
-    `address`: where the host of `place` is, if its name does not lead there.
+    A `context` without host name checking denotes a node of this cluster, whose name is verified separately. `address`
+    overrides name resolution.
     """
     (node, port), is_ours = place, not context.check_hostname
     try:
@@ -114,7 +115,7 @@ async def ask_console(
 
 
 def show_nodes(context: ssl.SSLContext, certificate: str) -> None:
-    """Have a server that browsers know by one certificate show another one to the nodes of its cluster."""
+    """Configure SNI so that the server presents `certificate` to other nodes of its cluster."""
     for_nodes = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     for_nodes.minimum_version = ssl.TLSVersion.TLSv1_2
     for_nodes.load_cert_chain(certificate)
@@ -127,7 +128,7 @@ def show_nodes(context: ssl.SSLContext, certificate: str) -> None:
 
 
 def _check_name(writer: asyncio.StreamWriter, node: str) -> None:
-    """Raises SSLCertVerificationError where the certificate is not that node's."""
+    """Raise SSLCertVerificationError unless the peer's certificate was issued for `node`."""
     certificate = writer.get_extra_info("peercert") or {}
     if ("DNS", node) not in certificate.get("subjectAltName", ()):
         error = ssl.SSLCertVerificationError(f"it is not {node}")
@@ -138,7 +139,7 @@ def _check_name(writer: asyncio.StreamWriter, node: str) -> None:
 async def _answer(
     reader: asyncio.StreamReader, writer: asyncio.StreamWriter, question: h11.Request, order: bytes
 ) -> tuple[int, bytes]:
-    """Status and content. Raises OSError and what h11 raises."""
+    """Send an HTTP request and return the status and body. Raises OSError or an h11 protocol error."""
     connection = h11.Connection(h11.CLIENT)
     writer.write(connection.send(question) or b"")
     writer.write(connection.send(h11.Data(data=order)) or b"")
@@ -159,7 +160,7 @@ async def _answer(
 
 
 def _title(answer: bytes, status: int) -> str:
-    """What a problem says in one sentence."""
+    """Return the title of an error response, falling back to its HTTP status."""
     try:
         return from_json(answer, ProblemDetails).title
     except msgspec.MsgspecError:
@@ -172,11 +173,11 @@ def _text_in(descriptor: int) -> str:
 
 
 def _why(error: Exception) -> str:
-    """What is to be known of a connection that did not come about."""
+    """Describe a connection error for the user."""
     if isinstance(error, socket.gaierror):
         return "its name leads nowhere from here"
     text = str(error)
-    # Where a name has several addresses, the errors of all are in one text.
+    # If a name has several addresses, asyncio combines their errors into one message.
     if f"[Errno {errno.ECONNREFUSED}]" in text:
         return "no console runs there ('crm console enable' on it)"
     if f"[Errno {errno.EHOSTUNREACH}]" in text:

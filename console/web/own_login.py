@@ -1,4 +1,4 @@
-"""Who is let in to a console that one person has started for himself: whoever has the word that it printed."""
+"""Authentication for the single-user console, using one-time links printed in the terminal."""
 
 from __future__ import annotations
 
@@ -15,16 +15,19 @@ from console.web.request_context import RequestContext
 from manage.backend import Backend
 
 ENTER = "/enter/"
-"""Before the word."""
+"""The URL path that precedes a one-time login code."""
 _BROWSERS_MAX = 20
-"""So many are remembered; the first of more has to enter again."""
+"""The maximum number of logged-in browsers. The oldest is logged out when it is exceeded."""
 
 
 class OwnAuthenticator:
-    """Words that count once, and the browsers that came in by them."""
+    """Issues one-time login codes and recognises the browsers that have used them."""
 
     def __init__(self, watcher: Watcher, name: str, tell: Callable[[str], None]) -> None:
-        """`name`: of the cookie, which all servers of a machine see. `tell` gets each new word."""
+        """Issue the first code.
+
+        `name` is the cookie name, which must be unique on the host. `tell` receives each new code.
+        """
         backend = watcher.backend
 
         async def connect() -> Backend:
@@ -38,7 +41,6 @@ class OwnAuthenticator:
         self._renew()
 
     async def let_in(self, request: Request) -> RequestContext | Response:
-        """See `Authenticator`."""
         path = path_of(request)
         if path.startswith(ENTER) and request.method == "GET":
             cookie = self._enter(path.removeprefix(ENTER))
@@ -55,7 +57,7 @@ class OwnAuthenticator:
         self._tell(self._word)
 
     def _enter(self, word: str) -> str | None:
-        """The cookie for whoever has the word, which is of no use from then on; None for everybody else."""
+        """Consume a one-time code and return the Set-Cookie value, or None if the code is wrong."""
         if not secrets.compare_digest(word.encode(), self._word.encode()):
             return None
         self._known = [*self._known, secrets.token_urlsafe(32)][-_BROWSERS_MAX:]
@@ -64,7 +66,7 @@ class OwnAuthenticator:
 
 
 def cookie_of(request: Request, name: str) -> str:
-    """What a browser keeps for us under this name; empty: nothing."""
+    """Return the value of a request cookie, or "" if it is missing."""
     try:
         given = SimpleCookie(request.headers.get("cookie", "")).get(name)
     except CookieError:

@@ -1,4 +1,4 @@
-"""Pages: the templates filled with answers. Whatever an answer says is text there, never markup."""
+"""Renders the HTML templates. All values are escaped automatically."""
 
 from __future__ import annotations
 
@@ -21,17 +21,17 @@ _TYPES = {"css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
 
 
 def _static() -> dict[str, tuple[bytes, str]]:
-    """Style and scripts with their types, by name."""
+    """Return the content and media type of each static file, by name."""
     found = {each.name: each.read_bytes() for each in files("console.web").joinpath("static").iterdir()}
     parts = {f'"./{name}"'.encode(): f'"{_address_of(name, found[name])}"'.encode() for name in found}
     for name, content in found.items():
-        # What a script imports has to be the part that belongs to it, and not one that a browser has kept.
+        # Add content hashes to imports, so that a script never loads a stale cached module.
         found[name] = _IMPORTED.sub(lambda match: parts[match[0]], content)
     return {name: (content, _TYPES[name.rpartition(".")[2]]) for name, content in found.items()}
 
 
 def _address_of(name: str, content: bytes) -> str:
-    """Another one when the content is another, so that browsers may keep it."""
+    """Return a static file's URL with a content hash, so that browsers can cache it indefinitely."""
     return f"/static/{name}?{hashlib.sha256(content).hexdigest()[:12]}"
 
 
@@ -40,12 +40,12 @@ STATIC = _static()
 
 
 def _address(name: str) -> str:
-    """That of a static file."""
+    """Return the URL of a static file."""
     return _address_of(name, STATIC[name][0])
 
 
 def _clock(at: int, page_at: int, zone: tzinfo) -> str:
-    """A time as people read it on a page that is about another time: with the day where that is not the same."""
+    """Format a time, including the date if it differs from the date of `page_at`."""
     then = datetime.fromtimestamp(at, zone)
     same_day = then.date() == datetime.fromtimestamp(page_at, zone).date()
     return then.strftime("%H:%M:%S" if same_day else "%a %d %b %Y, %H:%M")
@@ -64,7 +64,7 @@ def _since(duration_s: int) -> str:
 
 
 def _shared_domain(names: Sequence[str]) -> str:
-    """What all nodes have behind their first dot, and lists leave out."""
+    """Return the domain suffix that all node names share, which lists omit."""
     domains = {name.partition(".")[2] for name in names}
     return f".{domains.pop()}" if len(domains) == 1 and all(domains) and not names[0][:1].isdigit() else ""
 
@@ -78,7 +78,7 @@ def _name_in_path(name: str) -> str:
 
 
 def address_of_order(order: Order, why: str = "") -> str:
-    """The page that says what an order would lead to; `why` somebody is asked again."""
+    """Return the URL of an action's preview page. `why` is the reason for a repeated confirmation."""
     given = {**msgspec.structs.asdict(order), "why": why}
     return f"/act?{urlencode({name: value for name, value in given.items() if value})}"
 
@@ -90,13 +90,13 @@ _PLACES = {
     "version": "/history/versions/",
     "access": "/access/users/",
 }
-"""The pages of what orders are about, by the first word of their actions."""
+"""The URL prefix of an action's target, by the first component of the action name."""
 
 
 def _place_of_order(order: Order) -> str:
-    """The page of what an order is about."""
+    """Return the URL of the page for an action's target."""
     if " " in order.name:
-        return "/resources"  # several at once
+        return "/resources"  # The action has several targets.
     place = _PLACES.get(order.action.partition(".")[0])
     return place + _name_in_path(order.name) if place is not None else "/"
 
@@ -128,11 +128,10 @@ _TEMPLATES.globals["static"] = _address
 
 
 def load_all() -> None:
-    """Read all templates now, for who may not read files later."""
+    """Load all templates in advance, before the process drops its privileges."""
     for name in _TEMPLATES.list_templates():
         _TEMPLATES.get_template(name)
 
 
 def render(template: str, **values: object) -> str:
-    """The page."""
     return _TEMPLATES.get_template(template).render(values)

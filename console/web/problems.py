@@ -1,4 +1,4 @@
-"""What is told where there is no answer: a page for people, `application/problem+json` for programs."""
+"""Error responses: an HTML page for browsers and `application/problem+json` for the API."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ API = "/api/"
 
 
 class ProblemDetails(msgspec.Struct, frozen=True, omit_defaults=True):
-    """An error as programs read it (RFC 9457)."""
+    """An API error in the format of RFC 9457."""
 
     status: int
     title: str
@@ -20,14 +20,14 @@ class ProblemDetails(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def path_of(request: Request) -> str:
-    """What is asked for. `request.url` would be made of the header 'Host' too, in which anything can stand."""
+    """Return the request path. Unlike `request.url`, it does not depend on the untrusted Host header."""
     path = request.scope["path"]
     assert isinstance(path, str)
     return path
 
 
 def problem(path: str, status: int, title: str, detail: str = "") -> Response:
-    """The answer for whoever asked for this path."""
+    """Return an error response: JSON for an API path, otherwise HTML."""
     found = ProblemDetails(status, title, detail)
     if path.startswith(API):
         return Response(msgspec.json.encode(found), status, media_type="application/problem+json")

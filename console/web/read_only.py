@@ -1,4 +1,4 @@
-"""What somebody sees who gives no orders, or not all: the same pages, without the buttons that are not for him."""
+"""Applies a user's write restrictions to shared snapshots, so that pages omit forbidden buttons."""
 
 from __future__ import annotations
 
@@ -13,13 +13,12 @@ from manage.backend import Backend
 
 
 class _Seen(Picture):
-    """The picture of another one, with which it shares whatever either finds out."""
+    """A read-only view of a snapshot that shares the original's cached values."""
 
     why: ClassVar[str]
 
     @property
     def read_only(self) -> str:
-        """See `Picture`."""
         return super().read_only or self.why
 
 
@@ -32,22 +31,19 @@ class _ByList(_Seen):
 
 
 class Onlooker(Watcher):
-    """Sees what another watcher sees; what cannot be written by this person is shown as read only."""
+    """Wraps a shared snapshot cache and marks its snapshots with one user's write restrictions."""
 
     def __init__(self, watcher: Watcher, subject: Subject, *, looks_only: bool) -> None:
         self._watcher, self._subject, self._looks_only = watcher, subject, looks_only
 
     @property
     def backend(self) -> Backend | None:
-        """See `Watcher`."""
         return self._watcher.backend
 
     def picture(self) -> Picture:
-        """See `Watcher`. Raises Failure."""
         return self._seen(self._watcher.picture())
 
     def overview(self) -> Picture:
-        """See `Watcher`. Raises Failure."""
         return self._seen(self._watcher.overview())
 
     def _seen(self, found: Picture) -> Picture:
@@ -59,7 +55,10 @@ class Onlooker(Watcher):
         return seen
 
     def _by_lists(self, reading: Reading) -> type[Picture] | None:
-        """As far as he may read the lists; the controller has the last word in any case."""
+        """Return the snapshot class for the user's visible ACLs.
+
+        This affects only the display, as the controller enforces ACLs.
+        """
         document = reading.document
         if reading.part is not None and not reading.part.writes:
             return _ByList

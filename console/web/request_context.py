@@ -1,4 +1,4 @@
-"""Who asks, and what he sees."""
+"""The authenticated user of a request, and the cluster access available to that user."""
 
 from __future__ import annotations
 
@@ -21,55 +21,54 @@ async def _always() -> bool:
 
 
 class RequestContext(Struct, frozen=True):
-    """Somebody who was let in."""
+    """The identity, session and cluster access of an authenticated request."""
 
     watcher: Watcher
     user: str = ""
-    """Empty: nobody has to log in."""
+    """The user name. Empty on the single-user console."""
     session: str = ""
-    """The name of his login, the same for as long as it lasts; empty: nobody has to log in."""
+    """The session ID. Empty on the single-user console."""
     sight: UserFeed | None = None
-    """The same, as it changes; None where no cluster is behind it."""
+    """The user's live feed, or None for a file or report."""
     connect: Callable[[], Awaitable[Backend]] | None = None
-    """Makes what carries out an order of his. Raises Failure. None: he can change nothing."""
+    """Opens a backend for the user's actions, or raises Failure. None if the source is read-only."""
     cookie: str = ""
-    """What his browser is to keep from now on; empty: what it has."""
+    """The Set-Cookie value to send, if the session was renewed."""
     still_holds: Callable[[], Awaitable[bool]] = _always
-    """Whether he would be let in now."""
+    """Checks whether the session is still valid."""
     logged_in_at: int = 0
-    """When he gave a password or a word last, in seconds since the epoch; 0: nobody has to log in."""
+    """The time of the last authentication in seconds since the epoch. 0 on the single-user console."""
     looks_only: bool = False
-    """He has put orders out of his own reach: `connect` refuses them until he takes that back."""
+    """Whether the session is in read-only mode, in which `connect` fails."""
     read: Callable[[str, str], Awaitable[int]] | None = None
-    """Opens what only root may read of this node, by kind and name; the descriptor is the caller's to close.
+    """Opens a root-only file by kind and name, as `RootFiles.open` does, or raises Failure.
 
-    The kinds are `log`, `input` (of the policy engine) and `archive` (of the CIB); `list` with one of them as name has
-    a JSON array of `console.privileged.root_files.ListedFile`. Raises Failure. None: no node is behind it.
+    The caller must close the descriptor. None for a file or report.
     """
     ask: Callable[[str, str], Awaitable[bytes]] | None = None
-    """What the console of another node answers him: its name, and a path as /api/v1/health. Raises Failure."""
+    """Queries another console as this user, given a node name and a path such as /api/v1/health. Raises Failure."""
     here: str = "/"
-    """The page that he asks for: where a form leads back to that all pages have."""
+    """The URL of the requested page, to which the forms in the page header return."""
     account: AccountRoutes | None = None
-    """What he may know and end of who gets in. None: nobody has to log in."""
+    """The user's session and token operations. None on the single-user console."""
 
 
 class Authenticator(Protocol):
-    """Decides who is let in."""
+    """Authenticates HTTP requests."""
 
     async def let_in(self, request: Request) -> RequestContext | Response:
-        """Whoever asks, or what he is told instead."""
+        """Return the context of an authenticated request, or the response to send instead."""
 
 
 def place_of(request: Request) -> str:
-    """The page that is asked for, within this console: where a form that belongs to every page leads back to."""
+    """Return the path of the requested page, including the query string of a GET request."""
     query = request.scope["query_string"].decode("latin-1")
     path = quote(str(request.scope["path"]))
     return f"{path}?{query}" if query and request.method == "GET" else path
 
 
 def context_of(request: Request) -> RequestContext:
-    """Whom the entrance has let in."""
+    """Return the context that authentication attached to a request."""
     visitor = request.state.visitor
     assert isinstance(visitor, RequestContext)
     return visitor

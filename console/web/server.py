@@ -1,4 +1,4 @@
-"""How browsers are served: what every server of ours has in common."""
+"""The uvicorn configuration shared by the node console and the single-user console."""
 
 from __future__ import annotations
 
@@ -12,17 +12,17 @@ from uvicorn.server import ServerState
 from console.web.connection_limits import CALLER, CONNECTIONS_MAX, Caller
 
 HEAD_S = 10.0
-"""Within this time a request has to have come with all its headers."""
+"""The timeout for receiving all headers of a request."""
 _HEAD_BYTES_MAX = 16 << 10
 
 
 def configuration(
     application: ASGIApp, connections_max: int = CONNECTIONS_MAX, certificate: str = "", proxy: str = ""
 ) -> Config:
-    """What uvicorn has to know.
+    """Return the uvicorn configuration.
 
-    `certificate`: a file with key and certificates; without it there is no encryption. `proxy`: the address that is
-    believed when it says for whom it asks.
+    `certificate` is a PEM file with the key and chain. Without it, TLS is disabled. `proxy` is the address whose
+    X-Forwarded headers are trusted.
     """
     return Config(
         application,
@@ -35,7 +35,7 @@ def configuration(
 
 
 class PatientProtocol(H11Protocol):
-    """HTTP for strangers: uvicorn itself would wait for ever for the rest of a request's headers."""
+    """An HTTP protocol with a header timeout. By itself, uvicorn waits indefinitely for incomplete headers."""
 
     def __init__(
         self,
@@ -45,18 +45,16 @@ class PatientProtocol(H11Protocol):
         _loop: asyncio.AbstractEventLoop | None = None,
         caller: Caller | None = None,
     ) -> None:
-        """`caller`: what the connection counts as; requests have it in their state."""
+        """Create the protocol. `caller` tracks the connection limits and is added to each request's state."""
         super().__init__(config, server_state, app_state | {CALLER: caller}, _loop)
         self._caller = caller
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
-        """See asyncio.Protocol."""
         super().connection_made(transport)
         self._late: asyncio.TimerHandle | None = None
         self._expect_request()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """See asyncio.Protocol."""
         if self._caller is not None:
             self._caller.leaves()
         if self._late is not None:
@@ -64,12 +62,11 @@ class PatientProtocol(H11Protocol):
         super().connection_lost(exc)
 
     def data_received(self, data: bytes) -> None:
-        """See asyncio.Protocol."""
         super().data_received(data)
         if self._is_waiting():
             self._expect_request()
         elif self._late is not None:
-            # The server itself ends a connection that rests between requests: in good order, so that none gets lost.
+            # uvicorn closes idle connections cleanly, so that no request is lost.
             self._late.cancel()
             self._late = None
 
@@ -78,6 +75,6 @@ class PatientProtocol(H11Protocol):
             self._late = self.loop.call_later(HEAD_S, self.transport.abort)
 
     def _is_waiting(self) -> bool:
-        """Whether no request is under way."""
+        """Return whether no request is in progress."""
         cycle: RequestResponseCycle | None = self.cycle
         return cycle is None or cycle.response_complete

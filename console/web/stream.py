@@ -1,8 +1,10 @@
-"""The stream of events: what has changed, and every few seconds that the node is still there.
+"""The server-sent event stream that keeps pages up to date.
 
-`event` is one sentence about what has just happened: a failure, a node, what somebody did. It comes at once. `state`
-has the cluster at a glance, read anew, and whole, so that nobody has to have seen those before. `reset` is for who was
-away while this process began anew: his page may be of another version. `bye` says that the login has ended.
+- `event` immediately reports a failure, a node change or a user's action.
+- `state` carries the complete cluster summary, so clients need no earlier events.
+- `tick` is a keepalive.
+- `reset` tells a reconnecting client that the console has restarted, possibly with a new version.
+- `bye` reports that the session has ended.
 """
 
 from __future__ import annotations
@@ -21,23 +23,23 @@ from console.web.user_feed import UserFeed
 
 TICK_S = 5.0
 STREAMS_MAX = 64
-"""Of one user."""
+"""The maximum number of streams per user."""
 _HEADERS = {"x-accel-buffering": "no"}
 
 
 class Tick(msgspec.Struct, frozen=True):
-    """A sign of life. Times in seconds since the epoch."""
+    """A keepalive event. Times are in seconds since the epoch."""
 
     now: int
-    """By the node's clock."""
+    """The node's current time."""
     seen: int
-    """When its controller answered last."""
+    """The time of the controller's last response."""
     lost: bool
-    """It does not answer any more."""
+    """Whether the controller has stopped responding."""
 
 
 async def stream(request: Request) -> StreamingResponse:
-    """All events until the browser has enough."""
+    """Stream cluster events until the client disconnects."""
     visitor = context_of(request)
     if visitor.sight is None:
         raise HTTPException(404, "No cluster is behind these pages: nothing happens by itself")
@@ -50,7 +52,7 @@ async def stream(request: Request) -> StreamingResponse:
 
 
 async def events_of(sight: UserFeed, last: str, holds: Callable[[], Awaitable[bool]]) -> AsyncIterator[bytes]:
-    """What a browser is told that has seen everything up to the state `last`, for as long as its login `holds`."""
+    """Yield the events after the state ID `last`, for as long as `holds` reports a valid session."""
     sight.streams += 1
     news, told = sight.follower.news, sight.follower.news.count
     state = asyncio.create_task(sight.state())
@@ -85,5 +87,5 @@ def _tick(sight: UserFeed) -> bytes:
 
 
 def _event(kind: str, data: bytes, name: str = "") -> bytes:
-    """JSON has no line ends, which would end it here."""
+    """Encode a server-sent event. `data` must not contain newlines, which compact JSON never does."""
     return b"".join((f"id: {name}\n".encode() if name else b"", f"event: {kind}\ndata: ".encode(), data, b"\n\n"))

@@ -1,4 +1,4 @@
-"""What each user sees of the cluster. The controller decides that by his access lists: nothing is left out here."""
+"""Manages one cluster subscription per user. The controller filters each by ACL, so no filtering happens here."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ from manage.backend import Backend, LiveBackend
 from manage.ground.failure import Failure
 
 IDLE_S = 600.0
-"""So long after the last look the cluster is followed no more."""
+"""The idle time after which a subscription is closed."""
 LOOK_S = 60.0
 COOKIE = "__Host-pk"
-"""By which a browser keeps its session."""
+"""The name of the session cookie."""
 _LOOKS_ONLY = "this login is for looking only: nothing is changed until you allow orders"
 _TOKEN_LOOKS_ONLY = "this token is for looking only: 'crm console token' makes others"
 _RC = {
@@ -40,30 +40,30 @@ _RC = {
     "rights": exit_codes.INSUFFICIENT_PRIVILEGES,
     "missing": exit_codes.NO_SUCH,
 }
-"""What a reason of the privileged process is to whoever asks."""
+"""Maps the privileged process's refusal reasons to exit codes."""
 
 
 def cluster_nodes(picture: Picture) -> list[str]:
-    """Those that run the cluster, and so have a console; of what a user sees. Raises Failure."""
+    """Return the visible cluster nodes, which are the nodes that can run a console. Raises Failure."""
     return [node.name for node in picture.glance.nodes if node.kind == "cluster"]
 
 
 class OrderConnection(FramedSocket):
-    """One that an order is carried out by."""
+    """The controller connection used for one action."""
 
     def __init__(self, connected: socket.socket) -> None:
         super().__init__(connected)
         self._connected = connected
 
     def close(self) -> None:
-        """The privileged process has the same socket: closing it here alone would not end it."""
+        """Shut down and close the socket. Closing alone is not enough, because the privileged process also holds it."""
         with contextlib.suppress(OSError):
             self._connected.shutdown(socket.SHUT_RDWR)
         super().close()
 
 
 class Subjects:
-    """One subscription for each user, and one for all whom no list holds for, however many browsers look."""
+    """Shares one subscription between all browsers of a user. Users who are exempt from ACLs share a single one."""
 
     def __init__(self, node: str, privileged: PrivilegedClient, engine: Engine, peers: Peers) -> None:
         self.node, self._privileged, self._engine = node, privileged, engine
@@ -72,7 +72,7 @@ class Subjects:
         self._audiences: dict[str, Audience] = {}
 
     async def visitor(self, known: LoggedIn, token: str, address: str) -> RequestContext:
-        """Somebody whose session holds."""
+        """Return the request context for a valid session, starting the user's subscription if necessary."""
         user, cookie = known.user, f"{COOKIE}={token}"
         subject = "" if user in EXEMPT else user
         if subject not in self._sights:
@@ -120,14 +120,14 @@ class Subjects:
         )  # fmt: skip
 
     async def end(self) -> None:
-        """Follow nothing any more."""
+        """Close all subscriptions."""
         tasks = [task for _, task in self._sights.values()]
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
     async def rest(self) -> None:
-        """End what nobody looks at, until cancelled."""
+        """Periodically close idle subscriptions until cancelled."""
         while True:
             await asyncio.sleep(LOOK_S)
             for subject, (sight, task) in list(self._sights.items()):
@@ -136,25 +136,22 @@ class Subjects:
                     del self._sights[subject], self._audiences[subject]
 
 
-# Those who see the same of the cluster: it is followed for whoever of them came last and is still logged in.
-
-
 SESSIONS_MAX = 20
 
 
 class Audience:
-    """See `Connector`."""
+    """The sessions that share a subscription. The connection uses the most recent session that is still valid."""
 
     def __init__(self, privileged: PrivilegedClient) -> None:
         self._privileged = privileged
         self._sessions: dict[str, str] = {}
-        """Each with its address, the newest last."""
+        """The client address of each session, most recent last."""
         self._connected = ""
-        """The session for which there is a connection, or was one."""
+        """The session used for the current or last connection."""
         self._somebody = asyncio.Event()
 
     def meet(self, token: str, address: str) -> None:
-        """Somebody is here, and his session holds."""
+        """Record a valid session as the most recent one."""
         self._sessions.pop(token, None)
         self._sessions[token] = address
         for oldest in list(self._sessions)[:-SESSIONS_MAX]:
@@ -162,7 +159,7 @@ class Audience:
         self._somebody.set()
 
     async def connect(self) -> socket.socket:
-        """Waits while nobody is logged in. Raises Failure."""
+        """Connect with the most recent valid session, waiting until there is one. Raises Failure."""
         self._connected = ""
         while True:
             while self._sessions:
@@ -178,5 +175,5 @@ class Audience:
             await self._somebody.wait()
 
     async def has_left(self) -> bool:
-        """Whether there was a connection, for somebody who is not logged in any more."""
+        """Return whether the session used for the last connection has ended."""
         return bool(self._connected) and isinstance(await self._privileged.check(self._connected), Refused)

@@ -1,4 +1,4 @@
-"""What all browsers of a user see of the cluster: made once for each change, however many they are."""
+"""Computes the cluster summary once per change and shares it between all browsers of a user."""
 
 from __future__ import annotations
 
@@ -14,22 +14,22 @@ from console.picture import Watcher
 from manage.ground.failure import Failure
 
 RESTS = 3
-"""So many times as long as the last status took, the engine leaves the processors to the cluster."""
+"""The pause between summaries, as a multiple of the last one's run time. It leaves CPU time to the cluster."""
 SETTLE_S = 0.05
-"""Changes that come together are shown together."""
+"""The delay that batches changes arriving close together."""
 
 
 class FeedState(msgspec.Struct, frozen=True):
-    """The cluster at a glance. `name` is that of the state, empty while nothing is known; `data` is JSON."""
+    """A cluster summary as JSON. `name` is its state ID, which is empty until data is available."""
 
     number: int = -1
-    """Up to which change of the cluster it knows everything."""
+    """The number of the last cluster change included."""
     name: str = ""
     data: bytes = b""
 
 
 class UserFeed:
-    """Follows the cluster for one user. `used_at`: when somebody looked last, by the clock of the event loop."""
+    """The live cluster state for one user. `used_at` is the monotonic time of its last use."""
 
     def __init__(self, follower: ClusterFeed, engine: Engine) -> None:
         self.follower = follower
@@ -42,14 +42,14 @@ class UserFeed:
         self._rests_until = 0.0
 
     async def state(self, after: int = -1) -> FeedState:
-        """The newest state, as soon as the cluster has changed since `after`."""
+        """Wait for a change later than number `after`, then return the latest summary."""
         await self.follower.until(lambda: self.follower.number != after)
         while self._state.number != self.follower.number:
             if self._making is None:
                 self._making = asyncio.create_task(self._make())
-            await asyncio.shield(self._making)  # others wait for it, too
+            await asyncio.shield(self._making)  # Other streams share this task.
             if self._state.number != after:
-                break  # in a cluster that never rests there would be no end
+                break  # A constantly changing cluster would otherwise keep this loop running.
         return self._state
 
     async def _make(self) -> None:

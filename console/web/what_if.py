@@ -1,6 +1,6 @@
-"""The addresses of the screen 'What if': what would follow, on a copy.
+"""Routes for the Simulator page.
 
-All that is supposed is in the address, so that an answer can be kept and sent; the server remembers nothing.
+The whole scenario is encoded in the URL, so results can be bookmarked and shared without server-side state.
 """
 
 from __future__ import annotations
@@ -32,29 +32,28 @@ from manage.ground.failure import Failure
 
 PLACE = "/what-if"
 PROGRAM_S = 100.0
-"""A program waits so long for the answer."""
+"""How long an API request waits for a simulation."""
 _BYTES_MAX = 64 << 10
 _STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.TIMEOUT: 504}
-"""Whatever else is refused: 422."""
+"""HTTP statuses by exit code. Other errors map to 422."""
 _KNOWN = ("step", "lost", "explain", "kind", "name", "becomes", "task", "node")
 
 
 class Question(msgspec.Struct, forbid_unknown_fields=True):
-    """What a program asks."""
+    """A simulation request: the events to inject and, optionally, a resource to explain."""
 
     steps: tuple[Supposition, ...]
     explain: str = ""
 
 
 class Supposing:
-    """Its pages, and the same for programs."""
+    """The page and API endpoint for what-if simulations."""
 
     def __init__(self, engine: Engine, head: Head) -> None:
         self._engine, self._head = engine, head
         self._asking = Asking(engine, Supposed)
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._tell, methods=["POST"])]
 
     async def _show(self, request: Request) -> Response:
@@ -106,13 +105,13 @@ class Supposing:
 
 
 def address(steps: Sequence[Supposition], explain: str = "") -> str:
-    """The page that tells what follows from these."""
+    """Return the URL of the simulation of these events."""
     given = [("step", step.words) for step in steps] + ([("explain", explain)] if explain else [])
     return f"{PLACE}?{urlencode(given)}" if given else PLACE
 
 
 def _added(request: Request) -> list[Supposition]:
-    """What is to come to the steps: a link names a node that is lost, a form each part of one step."""
+    """Return the events that a request adds to the scenario, from a `lost` link or a form."""
     given = {name: value.strip() for name, value in request.query_params.items() if name not in ("step", "explain")}
     lost = given.pop("lost", "")
     steps = [Supposition("node", LOST, lost)] if lost else []
@@ -123,7 +122,7 @@ def _added(request: Request) -> list[Supposition]:
 
 
 def _choices(picture: Picture) -> dict[str, object]:
-    """What the forms offer."""
+    """Return the options for the simulator's forms."""
     status = picture.glance
     return {
         "nodes": [node.name for node in status.nodes],

@@ -1,4 +1,4 @@
-"""The pages that add a service from a few answers. What they make becomes a draft, which says what it leads to."""
+"""The wizard pages, which turn a short form into a draft for review."""
 
 from __future__ import annotations
 
@@ -38,13 +38,12 @@ WIZARDS = "/wizards"
 
 
 class WizardPages:
-    """The addresses. With `draft` what a wizard makes is added to that one."""
+    """The routes for wizards. The `draft` parameter adds the result to an existing draft."""
 
     def __init__(self, room: DraftContext) -> None:
         self._room = room
 
     def routes(self) -> list[Route]:
-        """For the application."""
         return [
             self._room.route(WIZARDS, self._all),
             self._room.route(f"{WIZARDS}/fencing", self._fencing, "GET", "POST"),
@@ -79,7 +78,7 @@ class WizardPages:
         )
 
     async def _fencing(self, request: Request) -> Response:
-        """The agent first, then what it has to be told."""
+        """Show the choice of fence agents, or the form for the selected agent."""
         agent = request.query_params.get("agent", "")
         if not agent:
             found, installed = choices(), agent_types("stonith")
@@ -115,7 +114,7 @@ class WizardPages:
         place: Callable[[WorkingCopy, dict[str, str]], None],
         before: Callable[[], list[tuple[str, str]]] = list,
     ) -> Response:
-        """Show a form, or take in what it was filled with. Whatever is wrong, what was typed stays."""
+        """Show a wizard's form or save it to a draft. Submitted values are preserved on errors."""
         given = await form_of(request) if request.method == "POST" else {}
         name = given.get("draft") or request.query_params.get("draft", "")
 

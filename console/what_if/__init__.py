@@ -1,8 +1,4 @@
-"""What would follow if something happened, found out on a copy: the cluster is never touched.
+"""What-if simulations of node, operation, ticket and quorum events.
 
-| module | what |
-|---|---|
-| `steps` | what is supposed to happen, in words that an address can have |
-| `consequences` | what the cluster would do then, how it would be afterwards, and whether anything would be missing |
-| `losses` | every loss of a node, link or device at once |
+They run on a copy of the CIB and never affect the cluster.
 """

@@ -1,4 +1,4 @@
-"""What the cluster would do, how it would be afterwards, and whether anything would be missing."""
+"""Simulates a scenario and reports the cluster's actions, its final state and any services left stopped."""
 
 from __future__ import annotations
 
@@ -19,35 +19,35 @@ from manage.status.finding import RISK, WELL, WRONG
 from manage.status.model import ClusterStatus, ResourceView
 
 ROUNDS_MAX = 10
-"""After so many decisions a cluster that has still something to do is left as it is."""
+"""The maximum number of transitions to simulate."""
 
 
 class BeforeAfter(Struct, frozen=True):
-    """A resource or node, now and then."""
+    """The location of a resource, or the state of a node, before and after a simulation."""
 
     name: str
     before: str
     after: str
     is_missing: bool = False
-    """It runs now, and would not."""
+    """Whether a service that is running now would be down."""
 
 
 class Supposed(Struct, frozen=True):
-    """The answer."""
+    """The result of a what-if simulation."""
 
     sentence: str
     level: str
-    """well: nothing would be missing; risk: it would, until somebody does something; wrong: it would."""
+    """The verdict: well if all services survive, risk if there are warnings, or wrong if a service would be down."""
     steps: tuple[Supposition, ...]
     against: tuple[str, ...]
-    """What speaks against it, in sentences."""
+    """The problems that the simulation found."""
     deeds: tuple[str, ...]
-    """What the cluster would do, in its order."""
+    """The cluster's actions in execution order."""
     resources: tuple[BeforeAfter, ...]
-    """Those that would be elsewhere or otherwise."""
+    """The resources whose location or role would change."""
     nodes: tuple[BeforeAfter, ...]
     explanation: tuple[str, ...] = ()
-    """Why the resource that was asked about would then be where it is."""
+    """The placement explanation for the requested resource."""
 
     @property
     def other_objections(self) -> tuple[str, ...]:
@@ -56,7 +56,10 @@ class Supposed(Struct, frozen=True):
 
 
 def suppose(picture: Picture, steps: Sequence[Supposition], explain: str = "") -> Supposed:
-    """What would follow. `explain`: a resource. Raises Failure for what can't be meant."""
+    """Simulate events, and optionally explain the placement of the resource `explain`.
+
+    Raise Failure for invalid input.
+    """
     if len(steps) > STEPS_MAX:
         raise Failure(exit_codes.USAGE, f"at most {STEPS_MAX} steps can be put in, found {len(steps)}")
     now, reading = picture.glance, picture.reading
@@ -122,10 +125,10 @@ def _some(names: list[str]) -> str:
 
 
 def _disturbed(now: ClusterStatus, then: ClusterStatus, steps: Sequence[Supposition], missing: list[str]) -> list[str]:
-    """Services that would leave a node of which nothing is supposed."""
+    """Return the services that would move away from a node that is not part of the scenario."""
     concerned = {step.name if step.kind == "node" else step.node for step in steps}
     if "" in concerned:
-        return []  # quorum and tickets concern all
+        return []  # Quorum and ticket events affect all nodes.
     later = {each.name: {part.name: part.nodes for part in each.parts} for each in then.services}
     return [
         service.name
@@ -140,7 +143,7 @@ def _disturbed(now: ClusterStatus, then: ClusterStatus, steps: Sequence[Supposit
 
 
 def _unfenced(picture: Picture, lost: list[str]) -> list[str]:
-    """Those of the lost nodes that no device can switch off, as far as the configuration says."""
+    """Return the lost nodes for which no fence device is configured."""
     if not picture.glance.summary.fencing_enabled or picture.reading.part is not None:
         return []  # An ACL may hide the devices.
     unreached = out_of_reach(picture.reading.document)
@@ -170,12 +173,15 @@ def _moves_a_service(now: ClusterStatus, places: Sequence[BeforeAfter]) -> bool:
 
 
 def _is_service(view: ResourceView) -> bool:
-    """Fencing devices are used wherever they are."""
+    """Return whether a resource is a service rather than a fence device."""
     return not view.agent.startswith("stonith:")
 
 
 def _serves(view: ResourceView, other: ResourceView) -> bool:
-    """Whether as much of a resource runs then: all of it, of a clone any instance, and one promoted where one was."""
+    """Return whether a service is still available.
+
+    A clone needs one instance, and a promoted one if it had one. Other resources need all members that were running.
+    """
     if view.kind in ("clone", "bundle"):
         return bool(other.running_on()) and (not _promoted(view) or _promoted(other))
     running = {each.id for each in view.primitives() if each.nodes}

@@ -1,4 +1,4 @@
-"""Every loss at once, as `crm cluster drill` tells it, with what the nightly one has found worse."""
+"""The results of `crm cluster drill` for the console, annotated with regressions from the nightly drill."""
 
 from __future__ import annotations
 
@@ -18,35 +18,35 @@ NICENESS = 10
 
 
 class LossRow(Struct, frozen=True):
-    """One loss."""
+    """The predicted result of one failure scenario."""
 
     title: str
     loss: Loss
     reasons: tuple[str, ...]
-    """Why it is not well."""
+    """The reasons for a warning or critical result."""
     worse_at: int = 0
-    """The nightly drill that found it worse than the one before; 0: none did."""
+    """When the nightly drill found that this result had become worse, or 0."""
     cause: str = ""
-    """The change that made it so."""
+    """The change that made the result worse."""
 
 
 class Losses(Struct, frozen=True):
-    """The worst first."""
+    """The results of a failure drill, most severe first."""
 
     level: str
     sentence: str
-    """Of the single losses."""
+    """The overall verdict for single failures."""
     state: str
-    """The version of the CIB that it is of."""
+    """The CIB version on which the drill is based."""
     at: int
     rows: tuple[LossRow, ...]
     notes: tuple[str, ...]
     nightly_at: int
-    """When the last nightly drill was; 0: none is known."""
+    """The time of the last nightly drill, or 0 if unknown."""
 
 
 def losses(document: Document, evidence: Evidence, now: int, nightly: Drilled | None) -> Losses:
-    """For a process of its own, which gives way to others from now on. Raises Failure."""
+    """Run the drill. Call this in a child process, because it permanently lowers the CPU priority. Raises Failure."""
     os.nice(NICENESS)
     if evidence.messaging is not None:
         evidence = with_readings(evidence, document)

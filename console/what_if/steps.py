@@ -1,4 +1,4 @@
-"""What is supposed to happen: a node is lost, an operation fails, a ticket or the quorum is gone."""
+"""The events that a simulation can inject: node, quorum and ticket changes, and operation results."""
 
 from __future__ import annotations
 
@@ -36,26 +36,26 @@ Kind = Literal["node", "quorum", "ticket", "operation"]
 
 
 class Supposition(Struct, frozen=True, forbid_unknown_fields=True):
-    """One thing that happens."""
+    """One event to inject into a simulation."""
 
     kind: Kind
     becomes: str
-    """Of a node lost, off (for good reason: it was fenced or shut down) or back; see the tables above for the rest."""
+    """The new state or result. A node can become lost, off (fenced or shut down cleanly) or back."""
     name: str = ""
-    """Of the node, ticket or resource; empty for the quorum."""
+    """The node, ticket or resource. Empty for a quorum event."""
     task: str = ""
-    """Of an operation, as `monitor`."""
+    """The operation name, such as `monitor`."""
     node: str = ""
-    """Where the operation ran."""
+    """The node on which the operation runs."""
 
     @property
     def words(self) -> str:
-        """As an address has it: no name has a blank."""
+        """Return the event as space-separated fields for use in a URL."""
         return " ".join(each for each in (self.kind, self.name, self.task, self.becomes, self.node) if each)
 
     @property
     def text(self) -> str:
-        """For people."""
+        """Return a description of the event for display."""
         match self.kind:
             case "node":
                 return {"back": f"{self.name} is back"}.get(self.becomes, f"{self.name} is {self.becomes}")
@@ -69,7 +69,7 @@ class Supposition(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def parse(words: str) -> Supposition:
-    """Read what `Supposition.words` says. Raises Failure."""
+    """Parse the format of `Supposition.words`. Raises Failure."""
     match words.split():
         case ["node", name, becomes]:
             return Supposition("node", becomes, name)
@@ -84,7 +84,7 @@ def parse(words: str) -> Supposition:
 
 
 def put_in(status: StatusCopy, copy: WorkingCopy, step: Supposition) -> None:
-    """Let it have happened. `copy`: the configuration. Raises Failure where it can't be meant."""
+    """Inject an event into `status`, using the configuration `copy`. Raise Failure if the event is invalid."""
     asked = Injections()
     match step.kind:
         case "node":
@@ -121,7 +121,7 @@ def _one_of(what: str, word: str, known: dict[str, str] | dict[str, int] | tuple
 
 
 def _interval_ms(copy: WorkingCopy, resource: str) -> int:
-    """Of the first monitor that repeats; 0, a probe, where none does."""
+    """Return the interval of a resource's first recurring monitor, or 0 (a probe) if it has none."""
     element = copy.find(resource.partition(":")[0])
     for operation in element.iter("op") if element is not None else ():
         if operation.get("name") == "monitor":
