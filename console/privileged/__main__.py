@@ -28,20 +28,28 @@ USER, NOBODY = "pacekeeper-web", "nobody"
 def main(arguments: list[str] | None = None) -> int:
     """Serve until SIGTERM; return the exit status."""
     parser = argparse.ArgumentParser(
-        prog="pacekeeper console", description="The web console of this node, until it is ended."
+        prog="pacekeeper console", description="Run this node's web console in the foreground."
     )
-    parser.add_argument("--port", type=int, default=PORT, help="0: any that is free")
-    parser.add_argument("--address", default="", help="the one at which browsers are waited for; else all")
-    parser.add_argument("--user", help=f"the account without rights that serves the pages: {USER}, else {NOBODY}")
+    parser.add_argument(
+        "--port", type=int, default=PORT, help=f"TCP port to listen on; 0 selects a free port (default: {PORT})"
+    )
+    parser.add_argument("--address", default="", help="IP address to listen on (default: all addresses)")
+    parser.add_argument(
+        "--user", help=f"unprivileged account for the web server (default: {USER} if it exists, otherwise {NOBODY})"
+    )
     parser.add_argument(
         "--behind", type=proxy_of, metavar="ADDRESS",
-        help="of a proxy, which is believed when it says for whom it asks",
+        help="IP address of a reverse proxy whose X-Forwarded headers are trusted",
     )  # fmt: skip
-    parser.add_argument("--at", type=path_of, metavar="/PATH", help="below which the proxy has the console")
-    parser.add_argument("--node", default=socket.gethostname(), help="as for 'heartbeat start'; else the host's name")
+    parser.add_argument(
+        "--at", type=path_of, metavar="/PATH", help="URL path under which the reverse proxy serves the console"
+    )
+    parser.add_argument(
+        "--node", default=socket.gethostname(), help="name of this node in the cluster (default: the host name)"
+    )
     parser.add_argument(
         "--peer", type=peer_of, action="append", default=[], metavar="NODE=ADDRESS",
-        help="where the console of a node is, if its name does not lead there",
+        help="IP address of another node's console, if its name does not resolve; can be repeated",
     )  # fmt: skip
     options = parser.parse_args(arguments)
     user = options.user or _usual_user()
@@ -53,9 +61,11 @@ def main(arguments: list[str] | None = None) -> int:
         serving = Serving(account.pw_uid, account.pw_gid, options.node, *reached)
         privileged = PrivilegedProcess(NodeDirectories.from_environment(), listener, serving)
     except KeyError:
-        return _refuse(f"there is no user '{user}': 'crm console enable' makes {USER}; --user names another")
+        return _refuse(
+            f"there is no user '{user}': run 'crm console enable' to create {USER}, or choose another with --user"
+        )
     except (OSError, OverflowError) as error:
-        return _refuse(f"port {options.port} can't be opened: {getattr(error, 'strerror', None) or error}")
+        return _refuse(f"cannot listen on port {options.port}: {getattr(error, 'strerror', None) or error}")
     except UnusableFile as error:
         return _refuse(str(error))
     with suppress(KeyboardInterrupt):

@@ -71,9 +71,9 @@ def made_certificate(made: Path, authority: Path, names: list[str]) -> bytes:
             make_directory(made.parent, 0o750)
             replace_file(made, known, 0o600)
     except NotSigned as error:
-        raise UnusableFile(f"{authority / CA_KEY} can't sign: {error}") from None
+        raise UnusableFile(f"cannot sign a certificate with {authority / CA_KEY}: {error}") from None
     except OSError as error:
-        raise UnusableFile(f"{made} can't be written: {error.strerror}") from None
+        raise UnusableFile(f"cannot write {made}: {error.strerror}") from None
     return known
 
 
@@ -87,4 +87,4 @@ def _authority(directory: Path) -> tuple[bytes, bytes]:
             replace_file(directory / CA, ca, 0o644)
         return (directory / CA).read_bytes(), read_private(directory / CA_KEY)
     except OSError as error:
-        raise UnusableFile(f"the cluster's CA in {directory} can't be used: {error.strerror}") from None
+        raise UnusableFile(f"cannot use the cluster's CA in {directory}: {error.strerror}") from None

@@ -112,7 +112,7 @@ class PrivilegedClient:
             number = self._last
             question = msgspec.msgpack.encode(make(number))
             if len(question) > BYTES_MAX:
-                return Refused(number, "That is too long"), None
+                return Refused(number, "The request is too long"), None
             future: asyncio.Future[Told] = asyncio.get_running_loop().create_future()
             self._waiting[number] = future
             try:
@@ -158,7 +158,7 @@ class PrivilegedClient:
 
 
 def _about_session(told: Told) -> LoggedIn | Refused:
-    assert isinstance(told[0], LoggedIn | Refused), "questions about sessions are answered so"
+    assert isinstance(told[0], LoggedIn | Refused), "unexpected reply to a session request"
     return told[0]
 
 
@@ -167,5 +167,5 @@ def _handed(told: Told) -> int | Refused:
     answer, descriptor = told
     if isinstance(answer, Refused):
         return answer
-    assert descriptor is not None, "it comes with every other answer to such a question"
+    assert descriptor is not None, "a successful reply must carry a descriptor"
     return descriptor

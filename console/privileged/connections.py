@@ -67,7 +67,9 @@ class Connections:
         Raises ClientError.
         """
         if len(self._given) >= CONNECTIONS_MAX:
-            raise ClientError(exit_codes.TRY_AGAIN, f"{CONNECTIONS_MAX} connections are open, and there can't be more")
+            raise ClientError(
+                exit_codes.TRY_AGAIN, f"the console has reached its limit of {CONNECTIONS_MAX} cluster connections"
+            )
         connected = await asyncio.to_thread(self._connect, session.user, address)
         if session.looks_only:
             controller, (ours, connected) = connected, socket.socketpair()
@@ -92,7 +94,11 @@ class Connections:
             raise ClientError(exit_codes.DISCONNECT, str(DaemonUnreachable(self._controller, reason))) from error
         if not isinstance(answer, Done):
             connected.close()
-            text = answer.text if isinstance(answer, Failed) else f"it answered with {type(answer).__name__}"
+            text = (
+                answer.text
+                if isinstance(answer, Failed)
+                else (f"unexpected reply from the controller: {type(answer).__name__}")
+            )
             raise ClientError(exit_codes.TRY_AGAIN, text)
         connected.settimeout(None)
         return connected
@@ -130,7 +136,7 @@ def _is_over(connected: socket.socket) -> bool:
 # A proxy that makes a controller connection read-only, regardless of the user's permissions.
 
 
-_REFUSED = "this login is for looking only"
+_REFUSED = "this session is read-only"
 
 
 async def pass_reading(outside: socket.socket, controller: socket.socket) -> None:

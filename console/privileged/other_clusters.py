@@ -38,7 +38,7 @@ def other_clusters(file: Path) -> list[OtherCluster]:
     except Failure as error:
         raise ValueError(error.text) from None
     except OSError as error:
-        raise ValueError(f"{file} can't be read: {error.strerror}") from None
+        raise ValueError(f"cannot read {file}: {error.strerror}") from None
     given = [(number, line.split()) for number, line in enumerate(lines, 1) if line.strip()[:1] not in ("", "#")]
     if len(given) > CLUSTERS_MAX:
         raise ValueError(f"{file}: expected at most {CLUSTERS_MAX} clusters, found {len(given)}")
@@ -47,18 +47,18 @@ def other_clusters(file: Path) -> list[OtherCluster]:
 
 def _cluster(place: str, words: list[str], directory: Path) -> OtherCluster:
     if len(words) not in (3, 4):
-        raise ValueError(f"{place}: {_EXPECTED}, found {len(words)} words")
+        raise ValueError(f"{place}: {_EXPECTED}, found {len(words)} fields")
     addresses = tuple(each.rstrip("/") for each in words[1].split(","))
     if len(addresses) > ADDRESSES_MAX or not all(map(_is_address, addresses)):
-        raise ValueError(f"{place}: the second word is not 1 to {ADDRESSES_MAX} addresses: {_EXPECTED}")
+        raise ValueError(f"{place}: the second field must contain 1 to {ADDRESSES_MAX} URLs: {_EXPECTED}")
     if not (words[2].isascii() and words[2].isprintable()):
-        raise ValueError(f"{place}: the third word is no token: {_EXPECTED}")
+        raise ValueError(f"{place}: the third field is not a valid token: {_EXPECTED}")
     try:
         authority = (directory / words[3]).read_text(errors="replace") if words[3:] else ""
     except OSError as error:
-        raise ValueError(f"{place}: the file of the fourth word can't be read: {error.strerror}") from None
+        raise ValueError(f"{place}: cannot read the CA file: {error.strerror}") from None
     if words[3:] and ("BEGIN CERTIFICATE" not in authority or "PRIVATE KEY" in authority):
-        raise ValueError(f"{place}: {words[3]}: expected a certificate as PEM, and no key")
+        raise ValueError(f"{place}: {words[3]}: expected a PEM certificate without a private key")
     return OtherCluster(words[0], addresses, words[2], authority)
 
 

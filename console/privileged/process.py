@@ -74,7 +74,7 @@ class PrivilegedProcess:
             return pem, made_certificate(places.state / MADE, places.remote, names)
         except UnusableFile as error:  # Only requests from other nodes depend on this certificate.
             if str(error) != self._trouble:
-                say(Note("warning", "console.certificate", f"other nodes can't know this one: {error}"))
+                say(Note("warning", "console.certificate", f"Other nodes cannot authenticate this console: {error}"))
             self._trouble = str(error)
             return pem, pem
 
@@ -120,7 +120,7 @@ class PrivilegedProcess:
             try:
                 while not await asyncio.to_thread(self._needs_other_certificate):
                     if (await asyncio.wait(work, timeout=CERTIFICATE_S, return_when=asyncio.FIRST_COMPLETED))[0]:
-                        say(Note("error", "console.ended", "what serves the pages has ended, and is started again"))
+                        say(Note("error", "console.ended", "The console's web process exited; restarting it"))
                         break
             finally:
                 work[0].cancel()
@@ -145,7 +145,13 @@ class PrivilegedProcess:
             shown = fingerprint(pem)
             covered, _ = names_and_end(pem)
         except (UnusableFile, NotSigned, OSError) as error:
-            say(Note("error", "console.certificate", f"the console goes on with its old certificate: {error}"))
+            say(
+                Note(
+                    "error",
+                    "console.certificate",
+                    f"Cannot load a new console certificate; keeping the old one: {error}",
+                )
+            )
             return False
         is_other = (pem, for_nodes) != (self._pem, self._pem_for_nodes)
         if is_other:

@@ -41,9 +41,9 @@ from ipc.units import Milliseconds
 QUESTIONS_MAX = 100
 """The maximum number of requests handled concurrently."""
 _decode_question: Callable[[bytes], Question] = msgpack_decoder(Question)
-_WRONG = "The user or the password is wrong"
-_USED = "This address was used already, or is too old"
-_OLD_TOKEN = "This token does not hold: it has ended, was revoked, or its user is gone"
+_WRONG = "Incorrect user name or password"
+_USED = "This login link has expired or was already used"
+_OLD_TOKEN = "Invalid token: it has expired or was revoked, or its user was deleted"
 
 
 class SocketQuestions:
@@ -74,10 +74,10 @@ class SocketQuestions:
             try:
                 question = _decode_question(data)
             except msgspec.DecodeError as error:
-                self._say("error", "console.nonsense", f"what serves the pages sent nonsense: {error}")
+                self._say("error", "console.nonsense", f"The console's web process sent a malformed request: {error}")
                 return
             if len(self._tasks) >= QUESTIONS_MAX:
-                _send(channel, Refused(question.id, "Too much is asked at once: try again", "wait", 1), None)
+                _send(channel, Refused(question.id, "Too many concurrent requests: try again", "wait", 1), None)
                 continue
             task = asyncio.create_task(self._one(channel, question))
             self._tasks.add(task)
@@ -139,10 +139,10 @@ class SocketQuestions:
         token = self._people.use_token(asked.secret, now)
         session = self._people.holds(token, now) if token is not None else None
         if token is None or session is None:
-            text = f"a token was refused that does not hold, from {asked.address}"
+            text = f"Rejected an invalid API token from {asked.address}"
             self._counted.tell(_block(asked.address), Note("warning", "console.refused", text))
             return Refused(asked.id, _OLD_TOKEN)
-        text = f"a program uses the console by a token of {session.user}"
+        text = f"{session.user} logged in with an API token"
         self._say("notice", "console.logged_in", text, session=session.id, address=asked.address)
         return self._known.logged_in(asked.id, session, token, asked.address)
 
@@ -169,7 +169,7 @@ class SocketQuestions:
 
 
 def _too_early(asked: Enter | LogIn, wait_s: int) -> Refused:
-    text = f"Too many attempts came from {asked.address}: try again in {wait_s} s"
+    text = f"Too many login attempts from {asked.address}: try again in {wait_s} s"
     return Refused(asked.id, text, "wait", wait_s)
 
 

@@ -70,10 +70,10 @@ class RootFiles:
                 raise NoSuchFile(str(error)) from None
         directory, names = self._place(kind)
         if names.fullmatch(name) is None:
-            raise NoSuchFile(f"'{name}' is no name of the kind '{kind}'")
+            raise NoSuchFile(f"'{name}' is not a valid {kind} file name")
         descriptor = _open(directory, name)
         if descriptor is None:
-            raise NoSuchFile(f"there is no {kind} '{name}' on this node any more")
+            raise NoSuchFile(f"the {kind} file '{name}' no longer exists on this node")
         return descriptor
 
     def _journal(self) -> int:
@@ -83,7 +83,7 @@ class RootFiles:
             try:
                 said = _journal_lines()
             except OSError as error:
-                raise NoSuchFile(f"the journal can't be read: {error.strerror}") from None
+                raise NoSuchFile(f"cannot read the journal: {error.strerror}") from None
             self._said = time.monotonic(), said
         return in_memory(said)
 
@@ -99,7 +99,7 @@ class RootFiles:
             case "archive":
                 return places.cib, ARCHIVE
             case _:
-                raise NoSuchFile(f"there is no kind '{kind}': expected log, input, archive, {CONSOLE} or {LIST}")
+                raise NoSuchFile(f"unknown file kind '{kind}': expected log, input, archive, {CONSOLE} or {LIST}")
 
     def _all(self, kind: str) -> Iterator[ListedFile]:
         directory, names = self._place(kind)
@@ -112,7 +112,7 @@ class RootFiles:
         except FileNotFoundError:
             return  # Nothing has been saved yet, or the file has just been removed.
         except OSError as error:
-            raise NoSuchFile(f"{directory} can't be read: {error.strerror}") from None
+            raise NoSuchFile(f"cannot read {directory}: {error.strerror}") from None
 
 
 def _open(directory: Path, name: str) -> int | None:
@@ -159,5 +159,5 @@ def _journal_lines() -> bytes:
         raise TimeoutError(0, f"journalctl did not answer within {JOURNAL_ANSWER_S_MAX:g} s") from None
     if done.returncode:
         said = done.stderr.decode(errors="replace").strip().partition("\n")[0]
-        raise OSError(0, said or f"journalctl ended with {done.returncode}")
+        raise OSError(0, said or f"journalctl exited with status {done.returncode}")
     return done.stdout

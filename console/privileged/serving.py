@@ -46,7 +46,7 @@ def proxy_of(text: str) -> str:
 def path_of(text: str) -> str:
     """Validate the URL prefix of `--at`. Raises ValueError."""
     if _PATH.fullmatch(text) is None:
-        raise ValueError(f"'{text}' is no path: expected one like /ha")
+        raise ValueError(f"'{text}' is not a valid URL path: expected one like /ha")
     return text
 
 

@@ -43,12 +43,12 @@ from ipc.note import Note
 Question = Check | Switch | LogOut | Connect | Read | AskRegister | End
 Told = tuple[Answer, int | None]
 """A reply and the file descriptor to send with it, if any."""
-NO_SESSION = "Nobody is logged in"
-_FIXED = "What a token is for was said when it was made"
-_HIDDEN = "logs and old documents are for those who may read the whole configuration"
-_LOOKS_ONLY = "this login is for looking only"
-_NOT_HIS = "only who may change the access lists ends what is not his own"
-_NO_CIB = "this node has no configuration that says who may read it"
+NO_SESSION = "You are not logged in"
+_FIXED = "The read-only setting of an API token cannot be changed"
+_HIDDEN = "logs and archived configurations require read access to the whole CIB"
+_LOOKS_ONLY = "this session is read-only"
+_NOT_HIS = "revoking another user's session or token requires write access to the ACLs"
+_NO_CIB = "cannot check your permissions: this node has no readable CIB"
 
 
 class SessionAnswers:
@@ -146,7 +146,7 @@ class SessionAnswers:
         try:
             self._people.revoke(asked.name)
         except OSError as error:
-            return Refused(asked.id, f"{error.filename} can't be written: {error.strerror}", "cluster")
+            return Refused(asked.id, f"cannot write {error.filename}: {error.strerror}", "cluster")
         text = f"{session.user} revoked a token of {owner}"
         self._note(Note("notice", "console.revoked", text, {"token": asked.name}))
         return Ended(asked.id)

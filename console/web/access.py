@@ -119,7 +119,7 @@ class AccessRoutes:
         try:
             ending = from_json(await body_of(request, _ORDER_BYTES_MAX), Revocation)
         except msgspec.MsgspecError as error:
-            raise HTTPException(400, f"The request can't be read: {error}") from None
+            raise HTTPException(400, f"Invalid request body: {error}") from None
         return Response(msgspec.json.encode(await _end_now(request, ending)), media_type="application/json")
 
     async def _data(self, request: Request, answer: Callable[[Picture, AccessScreen], object]) -> Response:
@@ -136,7 +136,7 @@ def _account(request: Request) -> AccountRoutes:
     """Return the session's account operations. Raise HTTPException if this console has no user accounts."""
     account = context_of(request).account
     if account is None:
-        raise HTTPException(404, "Nobody has to log in here: who may do what is told by the console of a node")
+        raise HTTPException(404, "This console has no user accounts. Manage access in the console of a cluster node")
     return account
 
 
@@ -154,4 +154,4 @@ def _ending(given: dict[str, str]) -> Revocation:
     try:
         return msgspec.convert(given, Revocation)
     except msgspec.ValidationError as error:
-        raise HTTPException(400, f"This ends nothing: {error}") from None
+        raise HTTPException(400, f"Invalid revocation request: {error}") from None

@@ -165,7 +165,7 @@ class Acting:
             self._order_queue.kind(order, visitor.user)
             found = await self._agreeing.shown(visitor, order, PROGRAM_S)
             if found is None:
-                raise Failure(exit_codes.TIMEOUT, f"what follows was not found out within {PROGRAM_S:g} s")
+                raise Failure(exit_codes.TIMEOUT, f"the preview timed out after {PROGRAM_S:g} s")
             return found
 
         return await _told(request, shown())
@@ -217,7 +217,7 @@ def _order(given: dict[str, str]) -> Order:
     unknown = sorted(set(given) - set(known))
     if unknown or "action" not in given:
         found = f"'{unknown[0]}'" if unknown else "no action"
-        raise HTTPException(400, f"This is no order: expected {', '.join(known)}, found {found}")
+        raise HTTPException(400, f"Invalid action request: expected {', '.join(known)}, found {found}")
     return Order(**given)
 
 
@@ -227,7 +227,7 @@ async def _decoded(request: Request, kind: type[Result]) -> Result:
     try:
         return from_json(body, kind)
     except msgspec.MsgspecError as error:
-        raise HTTPException(400, f"The request can't be read: {error}") from None
+        raise HTTPException(400, f"Invalid request body: {error}") from None
 
 
 # The Fencing page.

@@ -229,7 +229,7 @@ def _choice(request: Request) -> ResourceFilter:
     unknown = sorted(set(given) - set(ResourceFilter.__struct_fields__))
     if unknown:
         known = ", ".join(ResourceFilter.__struct_fields__)
-        raise HTTPException(400, f"'{unknown[0]}' chooses nothing: expected {known}")
+        raise HTTPException(400, f"Unknown filter '{unknown[0]}': expected {known}")
     return ResourceFilter(**{name: value.strip() for name, value in given.items()})
 
 
@@ -249,7 +249,7 @@ async def _failed(request: Request, error: Exception) -> Response:
 
 async def _refused(request: Request, error: Exception) -> Response:
     assert isinstance(error, HTTPException)
-    titles = {404: "There is no such page", 405: f"{request.method} is not possible here"}
+    titles = {404: "There is no such page", 405: f"The {request.method} method is not allowed for this URL"}
     is_told = error.detail != HTTPStatus(error.status_code).phrase
     title = error.detail if is_told else titles.get(error.status_code, error.detail)
     answer = problem(path_of(request), error.status_code, title)
@@ -259,8 +259,8 @@ async def _refused(request: Request, error: Exception) -> Response:
 
 async def _broken(request: Request, error: Exception) -> Response:
     """Return the response for an internal error. The server logs the traceback."""
-    text = "This is a fault of the console, not of the cluster. 'crm status' and 'crm cluster health' say the same."
-    return problem(path_of(request), 500, "This page could not be made", text)
+    text = "The error is in the console, not in the cluster. Use 'crm status' or 'crm cluster health' instead."
+    return problem(path_of(request), 500, "Internal console error", text)
 
 
 class Drafting:

@@ -27,7 +27,9 @@ def frame_in(request: Request, place: HistoryPlace) -> tuple[float, float]:
     if since is None:
         since = 0.0 if place.source is not None else until - DAY_S
     if since >= until:
-        raise HTTPException(400, f"'{request.query_params.get('since', '')}' is not before the end of the time frame")
+        raise HTTPException(
+            400, f"The start time '{request.query_params.get('since', '')}' must be before the end time"
+        )
     return since, until
 
 
@@ -66,5 +68,5 @@ def kinds_in(given: Sequence[str]) -> tuple[Kind, ...]:
     words = [word for each in given for word in each.split(",") if word]
     for word in words:
         if word not in KINDS:
-            raise HTTPException(400, f"'{word}' is no kind of event: expected {', '.join(KINDS)}")
+            raise HTTPException(400, f"Unknown event type '{word}': expected {', '.join(KINDS)}")
     return tuple(kind for kind in KINDS if kind in words)

@@ -20,7 +20,7 @@ async def body_of(request: Request, most: int) -> bytes:
             async for part in request.stream():
                 found += part
                 if len(found) > most:
-                    raise HTTPException(413, f"That is too long: at most {most} bytes are taken")
+                    raise HTTPException(413, f"The request body exceeds the limit of {most} bytes")
     except TimeoutError:
         raise HTTPException(408, f"The request took longer than {READ_S:g} s") from None
     return bytes(found)
@@ -30,9 +30,9 @@ async def form_of(request: Request, most: int = FORM_BYTES_MAX) -> dict[str, str
     """Parse a submitted form, keeping the last value of each field. Raises HTTPException."""
     kind = request.headers.get("content-type", "").partition(";")[0].strip()
     if kind != "application/x-www-form-urlencoded":
-        raise HTTPException(415, f"'{kind}' is not understood: expected application/x-www-form-urlencoded")
+        raise HTTPException(415, f"Unsupported content type '{kind}': expected application/x-www-form-urlencoded")
     body = await body_of(request, most)
     try:
         return dict(parse_qsl(body.decode(), keep_blank_values=True, max_num_fields=1000))
     except ValueError as error:
-        raise HTTPException(400, f"The form can't be read: {error}") from None
+        raise HTTPException(400, f"Invalid form data: {error}") from None

@@ -94,7 +94,7 @@ class ClusterHistory:
         if place.source is not None:
             return await self.reader.run(partial(self._in_report, place.source))
         if read is None:
-            text = f"{place.node or 'a file'} has no history: 'crm console REPORT' shows that of a report"
+            text = f"{place.node or 'a file'} has no history: use 'crm console REPORT' to view the history in a report"
             raise Failure(exit_codes.UNIMPLEMENTED, text)
         return [await own_archive(place.node, read)]
 
@@ -150,7 +150,7 @@ class ClusterHistory:
         ask = context_of(request).ask
         if node not in place.nodes or place.source is not None or ask is None or HERE in request.query_params:
             near = did_you_mean(node, place.nodes)
-            raise Failure(exit_codes.NO_SUCH, f"nothing of node '{node}' is known here{near}")
+            raise Failure(exit_codes.NO_SUCH, f"no history is available for node '{node}'{near}")
         return _decoded(node, await ask(node, path), kind)
 
     async def _own(
@@ -174,7 +174,7 @@ class ClusterHistory:
         since, why = self._silent.get(node, (0.0, ""))
         if not is_there and time.monotonic() - since < SILENT_S:
             return NodeParts([], [Missing(node, why)])
-        assert visitor.ask is not None, "whoever can read on a node can ask the others"
+        assert visitor.ask is not None, "a node's console can always query its peers"
         try:
             found = _decoded(node, await visitor.ask(node, path), kind)
         except Failure as error:
@@ -189,7 +189,7 @@ def _decoded(node: str, answer: bytes, kind: type[Part]) -> Part:
     try:
         return from_json(answer, kind)
     except msgspec.MsgspecError as error:
-        raise Failure(exit_codes.PROTOCOL, f"the answer of {node} can't be read: {error}") from None
+        raise Failure(exit_codes.PROTOCOL, f"cannot decode the response from {node}: {error}") from None
 
 
 def path_here(path: str, **given: object) -> str:

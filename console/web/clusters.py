@@ -77,7 +77,7 @@ class Clusters:
         """Query all listed clusters. Raise Failure if the user cannot read the whole local CIB."""
         read, now = context_of(request).read, time.monotonic()
         if read is None:
-            raise HTTPException(404, "No node is behind these pages: it knows of no other clusters")
+            raise HTTPException(404, "Other clusters are listed only in the console of a cluster node")
         with open(await read(FILE, ""), "rb") as file:  # noqa: ASYNC230 - it is in memory
             clusters = from_json(file.read(), list[OtherCluster])
         self._asked = {key: (at, task) for key, (at, task) in self._asked.items() if at > now - _KEPT_S}
@@ -93,7 +93,7 @@ async def _headline(cluster: OtherCluster) -> Headline:
     told = {at: each for at, each in zip(cluster.addresses, answers, strict=True) if isinstance(each, Overview)}
     silent = [each for each in answers if isinstance(each, str)]
     if not told:
-        return Headline(cluster.name, cluster.addresses[0], "Nothing is known of it", WRONG, silent)
+        return Headline(cluster.name, cluster.addresses[0], "Status unavailable", WRONG, silent)
     address, best = max(told.items(), key=lambda each: (each[1].quorate, len(each[1].members)))
     return Headline(cluster.name, address, best.sentence, best.tone or best.level, silent)
 
@@ -108,5 +108,5 @@ async def _overview(cluster: OtherCluster, address: str) -> Overview | str:
     except Failure as error:
         return error.text
     except (ssl.SSLError, ValueError, TypeError, msgspec.MsgspecError) as error:
-        return f"{parts.hostname} can't be asked, or not be understood: {error}"
-    return found if found.at > time.time() - _OLD_S else f"{parts.hostname} has lost its cluster"
+        return f"cannot query {parts.hostname}: {error}"
+    return found if found.at > time.time() - _OLD_S else f"the cluster on {parts.hostname} is not responding"

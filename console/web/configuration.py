@@ -66,7 +66,7 @@ class Configuration:
         await self._room.know(request, lambda picture: [agent])
         metadata = self._room.agents.of(agent)
         if metadata is None:
-            raise Failure(exit_codes.NO_SUCH, f"nothing is known of the agent '{request.path_params['name']}'")
+            raise Failure(exit_codes.NO_SUCH, f"no metadata is available for the agent '{request.path_params['name']}'")
         return _json({**msgspec.to_builtins(metadata), "name": full_name(request.path_params["name"])})
 
     async def _wizards(self, request: Request) -> Response:

@@ -39,8 +39,8 @@ class NotConfirmed(Exception):
         super().__init__(why)
         self.order, self.why = agreement.order, why
         self.text = {
-            "name": f"to confirm it, send '{agreement.confirm}' as 'confirm'",
-            "login": f"this needs a login that is not older than {FRESH_LOGIN_S // 60} minutes",
+            "name": f"to confirm this action, send '{agreement.confirm}' as 'confirm'",
+            "login": f"this action requires a login within the last {FRESH_LOGIN_S // 60} minutes: log in again",
         }[why]
 
 
@@ -84,7 +84,7 @@ class Confirming:
         if not isinstance(found, ConfirmedOrder):
             return found
         if visitor.connect is None:
-            raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, "nothing can be changed from here")
+            raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, "this console is read-only")
         address = request.client.host.removeprefix("::ffff:") if request.client is not None else ""
         return self._order_queue.begin(
             found, await visitor.connect(), OrderGiver(visitor.user, address, visitor.session)

@@ -113,9 +113,9 @@ class DraftContext:
         draft, view = self.view(request, picture)
         if view.clashes:
             names = ", ".join(clash.name for clash in view.clashes)
-            raise Failure(exit_codes.TRY_AGAIN, f"somebody else has changed {names} as well: decide about that first")
+            raise Failure(exit_codes.TRY_AGAIN, f"another user has also changed {names}: resolve the conflict first")
         if not view.names:
-            raise Failure(exit_codes.USAGE, "nothing differs from the configuration in force")
+            raise Failure(exit_codes.USAGE, "the draft does not differ from the active configuration")
         return order_to_apply(draft)
 
     def page(

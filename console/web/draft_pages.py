@@ -136,14 +136,14 @@ class DraftPages:
                 case "decide":
                     draft.decide(now, name, given.get("whose", ""))
                 case "leave":
-                    draft.change(now, f"{name} as it was", lambda copy: leave(copy, name))
+                    draft.change(now, f"{name} reverted", lambda copy: leave(copy, name))
                 case "remove":
                     draft.change(now, f"{name} removed", lambda copy: remove(copy, name))
                 case "drop":
                     self._room.drafts.drop(draft.name, draft.user)
                     return f"{PLACE}?thrown={quote(draft.name)}"
                 case other:
-                    raise HTTPException(400, f"'{other}' can't be done with a draft")
+                    raise HTTPException(400, f"Unknown draft operation '{other}'")
             return f"{PLACE}/{quote(draft.name)}"
 
         try:
@@ -165,7 +165,7 @@ class DraftPages:
         try:
             kept = from_json(given.get("kept", ""), BrowserCopy)
         except msgspec.MsgspecError as error:
-            raise HTTPException(400, f"This is no draft that a browser has kept: {error}") from None
+            raise HTTPException(400, f"Invalid draft backup: {error}") from None
 
         def make(picture: Picture) -> Response:
             try:

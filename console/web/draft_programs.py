@@ -128,7 +128,7 @@ class DraftPrograms:
         name, kind = request.path_params["name"], request.headers.get("content-type", "").partition(";")[0].strip()
         views = {**dict.fromkeys(LINES, "text"), **dict.fromkeys(XML, "xml"), "application/json": "form"}
         if kind not in views:
-            raise HTTPException(415, f"'{kind}' is not understood: expected one of {', '.join(views)}")
+            raise HTTPException(415, f"Unsupported content type '{kind}': expected one of {', '.join(views)}")
         text = await _text(request)
         given = _decoded(text, dict[str, str]) if views[kind] == "form" else {"text": text}
 
@@ -189,7 +189,7 @@ class DraftPrograms:
         """Return a draft's preview and the `expect` token that confirms it."""
         found = await self._room.effects(request, PROGRAM_S)
         if found is None:
-            raise Failure(exit_codes.TIMEOUT, f"what follows was not found out within {PROGRAM_S:g} s")
+            raise Failure(exit_codes.TIMEOUT, f"the preview timed out after {PROGRAM_S:g} s")
         return _json(found)
 
     async def _commit(self, request: Request) -> Response:
@@ -197,17 +197,19 @@ class DraftPrograms:
         told, wanted = _decoded(await _text(request), Commit), request.headers.get("if-match", "*")
         agreement = self._room.order_queue.agreement(told.expect, context_of(request).user)
         if agreement.order.action != APPLY or agreement.order.name.partition(".")[0] != self._room.draft(request).name:
-            raise Failure(exit_codes.USAGE, "this agreement is about something else: ask for the effects of this draft")
+            raise Failure(
+                exit_codes.USAGE, "the 'expect' token does not belong to this draft: request the draft's effects again"
+            )
         if (known := self._room.order_queue.begun(agreement)) is not None:
             return _json(known)
         await self._room.know_draft(request)
 
         def check(picture: Picture) -> None:
             if wanted not in ("*", etag(picture.copy)):
-                raise HTTPException(412, f"The configuration is {etag(picture.copy)} by now, not {wanted}")
+                raise HTTPException(412, f"The configuration version is now {etag(picture.copy)}, not {wanted}")
             errors = [each for each in self._room.problems(request, picture) if each.severity == "error"]
             if errors and not told.force:
-                text = "something is wrong with it; `force` applies it all the same"
+                text = "the draft has validation errors: correct them, or set 'force' to apply it anyway"
                 raise Failure(exit_codes.DATA_ERROR, text, tuple(f"{each.object}: {each.text}" for each in errors))
 
         await self._room.run(request, check)
@@ -229,7 +231,7 @@ def _decoded(text: str, kind: type[Result]) -> Result:
     try:
         return from_json(text, kind)
     except msgspec.MsgspecError as error:
-        raise HTTPException(400, f"The request can't be read: {error}") from None
+        raise HTTPException(400, f"Invalid request body: {error}") from None
 
 
 def _json(value: object, status: int = 200) -> Response:

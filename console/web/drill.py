@@ -83,7 +83,7 @@ class DrillRoutes:
         if self._making is not None and not self._making.done():  # The running forecast may predate this request.
             await asyncio.wait((self._making,))
         if not await self._renew(visitor, what_if.PROGRAM_S, rests=False):
-            return problem(request.url.path, 504, f"The answer was not found within {what_if.PROGRAM_S:g} s")
+            return problem(request.url.path, 504, f"The drill timed out after {what_if.PROGRAM_S:g} s")
         if isinstance(self._last, Failure):
             raise self._last.with_traceback(None)
         return Response(msgspec.json.encode(self._last), media_type="application/json")
@@ -129,9 +129,7 @@ def _state_of(visitor: RequestContext) -> object:
     """Return a value that identifies the current CIB. Raise Failure if the user cannot read all of it."""
     reading = visitor.watcher.picture().reading
     if reading.part is not None:
-        raise Failure(
-            exit_codes.INSUFFICIENT_PRIVILEGES, "the drill is for those from whom the access lists hide nothing"
-        )
+        raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, "the drill requires read access to the whole CIB")
     return reading.document.version, 0 if reading.live else reading.document.digest()
 
 

@@ -74,7 +74,7 @@ class Elsewhere:
         """Return the status from another node. Raise HTTPException if the console has no live cluster."""
         visitor, now = context_of(request), time.monotonic()
         if visitor.ask is None:
-            raise HTTPException(404, "No cluster is behind these pages: there are no other nodes to ask")
+            raise HTTPException(404, "This console shows a file or report, so there are no other nodes to query")
         self._seen = {user: (at, task) for user, (at, task) in self._seen.items() if at > now - _KEPT_S}
         if visitor.user not in self._seen:
             self._seen[visitor.user] = now, asyncio.create_task(self._look(visitor))
@@ -95,7 +95,9 @@ class Elsewhere:
             for name, told in found.items()
             if isinstance(told, Overview) and told.at > time.time() - FRESH_S
         }  # fmt: skip
-        silent += [f"{name} does not know more" for name in found if name not in fresh and found[name] not in silent]
+        silent += [
+            f"{name} has no current status either" for name in found if name not in fresh and found[name] not in silent
+        ]
         if not fresh:
             return Seen(silent=silent)
         best = max(fresh, key=lambda name: (fresh[name].quorate, len(fresh[name].members)))
@@ -116,4 +118,4 @@ async def _answer(visitor: RequestContext, node: str, path: str, kind: type[Answ
     except Failure as error:
         return error.text
     except msgspec.MsgspecError:
-        return f"{node} answers as another version does"
+        return f"cannot decode the response from {node}, which may run a different version"

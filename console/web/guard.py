@@ -87,7 +87,7 @@ class RequestGuard:
             async with self._shares.one(visitor.session, path):
                 await self._answer(visitor, request, send)
         except TooMuch as error:
-            refused = problem(path, 429, str(error), "It goes on in a moment.")
+            refused = problem(path, 429, str(error), "Try again in a moment.")
             refused.headers["retry-after"] = str(error.wait_s)
             if request.method == "GET":
                 refused.headers["refresh"] = str(error.wait_s)  # Browsers ignore Retry-After.
@@ -110,11 +110,14 @@ class RequestGuard:
         headers, path = request.headers, path_of(request)
         if self._hosts and headers.getlist("host") not in [[host] for host in self._hosts]:
             return problem(
-                path, 421, "This is not the address of this console", f"Its addresses: {', '.join(self._hosts)}"
+                path,
+                421,
+                "This console does not accept the requested host name",
+                f"Use one of these addresses: {', '.join(self._hosts)}",
             )
         if request.method not in _READING and not _is_from_here(request):
-            text = "Programs say who they are by 'Authorization', or name the console itself in 'Origin'."
-            return problem(path, 403, "Another page can change nothing here", text)
+            text = "API clients must send an 'Authorization' header, or an 'Origin' header with the console's URL."
+            return problem(path, 403, "Cross-origin request rejected", text)
         return None
 
 
@@ -166,10 +169,12 @@ class Idempotency:
             await self._first((user, key), _Answer(asked, time.monotonic()), body, application, scope, send)
             return
         if known.asked != asked:
-            raise HTTPException(422, "This Idempotency-Key was sent with another request before")
+            raise HTTPException(422, "This Idempotency-Key was already used for a different request")
         await known.done.wait()
         if not known.messages:
-            raise HTTPException(503, "The same request could not be answered just now: send it again")
+            raise HTTPException(
+                503, "A concurrent request with the same Idempotency-Key failed: send the request again"
+            )
         for message in known.messages:
             await send(message)
 
@@ -285,14 +290,14 @@ class LoginQuotas:
         mine = self._logins[login]
         mine.left, mine.at = min(self._rate, mine.left + (now - mine.at) * self._rate), now
         if mine.left < 1:
-            raise TooMuch(f"More than {self._rate} requests came within a second")
+            raise TooMuch(f"Rate limit exceeded: more than {self._rate} requests per second")
         mine.left -= 1
         return mine
 
     @asynccontextmanager
     async def _stream(self, mine: _Login) -> AsyncIterator[None]:
         if mine.streams >= STREAMS_MAX:
-            raise TooMuch(f"{STREAMS_MAX} pages of this login follow the cluster already", 5)
+            raise TooMuch(f"This session already has {STREAMS_MAX} open event streams", 5)
         mine.streams += 1
         try:
             yield
@@ -310,7 +315,7 @@ class LoginQuotas:
                         await turn.acquire()
                         taken += 1
             except TimeoutError:
-                raise TooMuch("Others are being told what an order leads to", 5) from None
+                raise TooMuch("Too many previews are running", 5) from None
             yield
         finally:
             for turn in turns[:taken]:

@@ -227,5 +227,5 @@ def _configuration(request: Request) -> tuple[bytes, bool]:
 def _decision_in(request: Request) -> tuple[str, str]:
     node, _, number = str(request.path_params["decision"]).rpartition(":")
     if not node or not number:
-        raise HTTPException(400, "Expected the name of a transition, as node1:pe-input-57")
+        raise HTTPException(400, "Expected the name of a transition, such as node1:pe-input-57")
     return node, number

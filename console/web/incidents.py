@@ -61,7 +61,7 @@ class IncidentRoutes:
         found = await self._gather(request, place, min(began - _SAME_MS, now), now)
         near = min(found.incidents, key=lambda each: abs(each.began - began), default=None)
         if near is None or abs(near.began - began) > _SAME_MS:
-            raise Failure(exit_codes.NO_SUCH, "no node that answers knows of an incident at that time")
+            raise Failure(exit_codes.NO_SUCH, "no reachable node has recorded an incident at that time")
         return await self._page(request, "incident.html", it=told(near, now))
 
     async def _place(self, request: Request) -> HistoryPlace:
@@ -84,9 +84,12 @@ class IncidentRoutes:
         if source is not None:
             return await self._engine.run(lambda: incidents.gather(source, place.nodes, since, until))
         if sight is None:
-            raise Failure(exit_codes.NO_SUCH, "a file has no incidents: 'crm console REPORT' shows those of a report")
+            raise Failure(
+                exit_codes.NO_SUCH,
+                "a file has no incidents: use 'crm console REPORT' to view the incidents in a report",
+            )
         if sight.follower.is_part:
-            text = "incidents are for those from whom the access lists hide nothing"
+            text = "viewing incidents requires read access to the whole CIB"
             raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
         turns = asyncio.Semaphore(AT_ONCE)
 

@@ -32,9 +32,9 @@ LOOK = "/look"
 """The path that turns a session's read-only mode on or off."""
 METRICS = "/metrics"
 _WITHOUT_TLS = (
-    "The proxy says that this page was asked for by http://, over which a browser keeps no login and everybody on the "
-    "way reads passwords. Open it by https://; the proxy needs a certificate for that. An address of "
-    "'crm console open' is not used up."
+    "The proxy reports that this page was requested over http://. Passwords would travel unencrypted, "
+    "and the browser would discard the session cookie. Configure a certificate on the proxy and use "
+    "https://. A link from 'crm console open' has not been used up by this attempt."
 )
 
 
@@ -49,7 +49,7 @@ class NodeAuthenticator:
     async def let_in(self, request: Request) -> RequestContext | Response:
         path, token = path_of(request), cookie_of(request, COOKIE)
         if (path.startswith(ENTER) or path == LOGIN) and _comes_without_tls(request):
-            return problem(path, 403, "Nobody can log in without HTTPS", _WITHOUT_TLS)
+            return problem(path, 403, "Logging in requires HTTPS", _WITHOUT_TLS)
         if path.startswith(ENTER) and request.method == "GET":
             return await self._answered(await self._enter(request, path.removeprefix(ENTER), token), "/")
         if path == LOGIN:
@@ -67,7 +67,7 @@ class NodeAuthenticator:
         found = await self._privileged.check(token) if token else None
         if path == ASKED:
             has_ended = isinstance(found, Refused) and found.reason == "ended"
-            return problem(path, 410, "This login was ended") if has_ended else Response(status_code=204)
+            return problem(path, 410, "This session was revoked") if has_ended else Response(status_code=204)
         if not isinstance(found, LoggedIn):
             return _refusal(request, None)
         visitor = await self._subjects.visitor(found, found.token or token, address_of(request))
@@ -177,7 +177,7 @@ def _refusal(request: Request, refused: Refused | None) -> Response:
     """Redirect an unauthenticated browser to the login page, or return an error to an API client."""
     path = path_of(request)
     if path.startswith(API) or path == METRICS or refused is not None:
-        title = refused.text if refused is not None else "Nobody is logged in"
+        title = refused.text if refused is not None else "You are not logged in"
         status = 429 if refused is not None and refused.reason == "wait" else 401
         text = "Log in with a browser, or send user and password (Basic) or a token (Bearer) as Authorization."
         answer = problem(path, status, title, text)

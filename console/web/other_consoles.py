@@ -61,14 +61,16 @@ class Peers:
         """Return a TLS context that trusts only the cluster's CA. Raises Failure."""
         found = await self._privileged.authority()
         if isinstance(found, Refused):
-            raise Failure(exit_codes.CONFIG, f"other nodes can't be told from strangers: {found.text}")
+            raise Failure(
+                exit_codes.CONFIG, f"cannot authenticate other nodes without the cluster's CA certificate: {found.text}"
+            )
         try:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.minimum_version = ssl.TLSVersion.TLSv1_2
             context.check_hostname = False  # see `_check_name`
             context.load_verify_locations(cadata=_text_in(found))
         except ssl.SSLError as error:
-            raise Failure(exit_codes.CONFIG, f"the cluster's certificate can't be used: {error}") from None
+            raise Failure(exit_codes.CONFIG, f"cannot use the cluster's CA certificate: {error}") from None
         return context
 
 
@@ -99,18 +101,22 @@ async def ask_console(
             finally:
                 writer.transport.abort()
     except TimeoutError:
-        raise UnreachableConsole(node, f"it does not answer within {ANSWER_S:g} s") from None
+        raise UnreachableConsole(node, f"no response within {ANSWER_S:g} s") from None
     except ssl.SSLCertVerificationError as error:
-        way = "'crm console enable --all' gives all nodes the same keys" if is_ours else "its ca.pem has to be named"
-        raise UnreachableConsole(
-            node, f"what answers there is not known to this cluster ({error.verify_message}); {way}"
-        ) from None
+        way = (
+            "run 'crm console enable --all' to give all nodes the same keys"
+            if is_ours
+            else ("add that cluster's ca.pem to the clusters file")
+        )
+        raise UnreachableConsole(node, f"its certificate is not trusted ({error.verify_message}); {way}") from None
     except (OSError, ValueError) as error:
         raise UnreachableConsole(node, _why(error)) from None
     except (h11.RemoteProtocolError, h11.LocalProtocolError) as error:
-        raise UnreachableConsole(node, f"its answer can't be read: {error}") from None
+        raise UnreachableConsole(node, f"invalid HTTP response: {error}") from None
     if status not in (200, 204):
-        raise Failure(_STATUS.get(status, exit_codes.UNAVAILABLE), f"{node} answers: {_title(answer, status)}")
+        raise Failure(
+            _STATUS.get(status, exit_codes.UNAVAILABLE), f"{node} returned an error: {_title(answer, status)}"
+        )
     return answer
 
 
@@ -131,8 +137,8 @@ def _check_name(writer: asyncio.StreamWriter, node: str) -> None:
     """Raise SSLCertVerificationError unless the peer's certificate was issued for `node`."""
     certificate = writer.get_extra_info("peercert") or {}
     if ("DNS", node) not in certificate.get("subjectAltName", ()):
-        error = ssl.SSLCertVerificationError(f"it is not {node}")
-        error.verify_message = f"its certificate is not that of {node}"
+        error = ssl.SSLCertVerificationError(f"the peer is not {node}")
+        error.verify_message = f"the certificate was not issued for {node}"
         raise error
 
 
@@ -154,7 +160,7 @@ async def _answer(
         elif isinstance(event, h11.Data):
             content += event.data
             if len(content) > ANSWER_BYTES_MAX:
-                raise OSError(0, f"its answer is longer than {ANSWER_BYTES_MAX >> 20} MiB")
+                raise OSError(0, f"the response exceeds {ANSWER_BYTES_MAX >> 20} MiB")
         elif isinstance(event, h11.EndOfMessage):
             return status, bytes(content)
 
@@ -175,13 +181,13 @@ def _text_in(descriptor: int) -> str:
 def _why(error: Exception) -> str:
     """Describe a connection error for the user."""
     if isinstance(error, socket.gaierror):
-        return "its name leads nowhere from here"
+        return "the host name cannot be resolved"
     text = str(error)
     # If a name has several addresses, asyncio combines their errors into one message.
     if f"[Errno {errno.ECONNREFUSED}]" in text:
-        return "no console runs there ('crm console enable' on it)"
+        return "no console is running there (run 'crm console enable' on that node)"
     if f"[Errno {errno.EHOSTUNREACH}]" in text:
-        return "the machine is not reached"
+        return "the host is unreachable"
     return getattr(error, "strerror", None) or text
 
 
@@ -189,5 +195,5 @@ class UnreachableConsole(Failure):
     """The console of another node did not answer. `reason` is the cause, without the node's name."""
 
     def __init__(self, node: str, reason: str) -> None:
-        super().__init__(exit_codes.DISCONNECT, f"the console of {node} can't be asked: {reason}")
+        super().__init__(exit_codes.DISCONNECT, f"cannot query the console of {node}: {reason}")
         self.reason = reason

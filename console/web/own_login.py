@@ -46,11 +46,16 @@ class OwnAuthenticator:
             cookie = self._enter(path.removeprefix(ENTER))
             if cookie is not None:
                 return RedirectResponse("/", 303, {"set-cookie": cookie})
-            return problem(path, 403, "This address was used already", "The terminal of 'crm console' has a new one.")
+            return problem(
+                path,
+                403,
+                "This login link was already used",
+                "Open the new link that 'crm console' printed in its terminal.",
+            )
         given = cookie_of(request, self._name).encode()
         if any(secrets.compare_digest(given, one.encode()) for one in self._known):
             return self._visitor
-        return problem(path, 403, "Not let in", "Open the address that 'crm console' has printed in its terminal.")
+        return problem(path, 403, "You are not logged in", "Open the link that 'crm console' printed in its terminal.")
 
     def _renew(self) -> None:
         self._word = secrets.token_urlsafe(18)

@@ -23,11 +23,11 @@ class _Seen(Picture):
 
 
 class _ByChoice(_Seen):
-    why = "this login is for looking only"
+    why = "this session is read-only"
 
 
 class _ByList(_Seen):
-    why = "your access list lets you look and no more"
+    why = "your ACL grants read-only access"
 
 
 class Onlooker(Watcher):

@@ -42,9 +42,9 @@ async def stream(request: Request) -> StreamingResponse:
     """Stream cluster events until the client disconnects."""
     visitor = context_of(request)
     if visitor.sight is None:
-        raise HTTPException(404, "No cluster is behind these pages: nothing happens by itself")
+        raise HTTPException(404, "Events are available only from a running cluster")
     if visitor.sight.streams >= STREAMS_MAX:
-        raise HTTPException(429, f"{STREAMS_MAX} pages of {visitor.user} are open and follow the cluster already")
+        raise HTTPException(429, f"{visitor.user} already has {STREAMS_MAX} open event streams")
     last = request.headers.get("last-event-id", "")
     return StreamingResponse(
         events_of(visitor.sight, last, visitor.still_holds), media_type="text/event-stream", headers=_HEADERS
@@ -75,7 +75,7 @@ async def events_of(sight: UserFeed, last: str, holds: Callable[[], Awaitable[bo
             await asyncio.wait((state, fresh), timeout=TICK_S, return_when=asyncio.FIRST_COMPLETED)
             fresh.cancel()
             sight.used_at = time.monotonic()
-        yield _event("bye", msgspec.json.encode({"detail": "You are not logged in any more"}))
+        yield _event("bye", msgspec.json.encode({"detail": "Your session has ended"}))
     finally:
         state.cancel()
         sight.streams -= 1

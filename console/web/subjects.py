@@ -30,8 +30,8 @@ IDLE_S = 600.0
 LOOK_S = 60.0
 COOKIE = "__Host-pk"
 """The name of the session cookie."""
-_LOOKS_ONLY = "this login is for looking only: nothing is changed until you allow orders"
-_TOKEN_LOOKS_ONLY = "this token is for looking only: 'crm console token' makes others"
+_LOOKS_ONLY = "this session is read-only: select 'Allow changes' first"
+_TOKEN_LOOKS_ONLY = "this token is read-only: create one with 'crm console token USER', without --look"
 _RC = {
     "login": exit_codes.DISCONNECT,
     "ended": exit_codes.DISCONNECT,

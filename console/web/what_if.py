@@ -60,7 +60,7 @@ class Supposing:
         query = request.query_params
         unknown = sorted(set(query) - set(_KNOWN))
         if unknown:
-            raise HTTPException(400, f"'{unknown[0]}' can't be supposed: expected {', '.join(_KNOWN)}")
+            raise HTTPException(400, f"Unknown parameter '{unknown[0]}': expected {', '.join(_KNOWN)}")
         visitor, explain = context_of(request), query.get("explain", "").strip()
         try:
             steps = [parse(words) for words in query.getlist("step")]
@@ -94,11 +94,11 @@ class Supposing:
         try:
             asked = from_json(await body_of(request, _BYTES_MAX), Question)
         except msgspec.MsgspecError as error:
-            raise HTTPException(400, f"The request can't be read: {error}") from None
+            raise HTTPException(400, f"Invalid request body: {error}") from None
         try:
             found = await self._find(context_of(request), asked.steps, asked.explain, PROGRAM_S)
             if found is None:
-                raise Failure(exit_codes.TIMEOUT, f"the answer was not found within {PROGRAM_S:g} s")
+                raise Failure(exit_codes.TIMEOUT, f"the simulation timed out after {PROGRAM_S:g} s")
         except Failure as error:
             return problem(request.url.path, _status(error), error.text, "\n".join(error.details))
         return Response(msgspec.json.encode(found), media_type="application/json")

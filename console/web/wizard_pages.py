@@ -99,8 +99,8 @@ class WizardPages:
         return await self._filled(
             request,
             f"Fencing with {agent}",
-            "A node that is lost is switched off, so that its services can start elsewhere. This is for all nodes. "
-            "Once it is applied, the page 'Fencing' tests it.",
+            "This wizard configures fencing for all nodes, so that a lost node's services can fail over "
+            "safely. After you apply the draft, test the devices on the Fencing page.",
             lambda copy, given: fencing_parts(known, fenceable_nodes(copy.document), given),
             lambda copy, given: place_fencing(copy, agent, known, given),
         )

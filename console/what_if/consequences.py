@@ -61,7 +61,7 @@ def suppose(picture: Picture, steps: Sequence[Supposition], explain: str = "") -
     Raise Failure for invalid input.
     """
     if len(steps) > STEPS_MAX:
-        raise Failure(exit_codes.USAGE, f"at most {STEPS_MAX} steps can be put in, found {len(steps)}")
+        raise Failure(exit_codes.USAGE, f"at most {STEPS_MAX} steps can be simulated, found {len(steps)}")
     now, reading = picture.glance, picture.reading
     copy = StatusCopy(reading.name, reading.document.to_bytes())
     for step in steps:
@@ -74,9 +74,12 @@ def suppose(picture: Picture, steps: Sequence[Supposition], explain: str = "") -
     waits = _unfenced(picture, [step.name for step in steps if step.kind == "node" and step.becomes == LOST])
     disturbed = _disturbed(now, then, steps, missing)
     against = (
-        *(f"{name} would run nowhere" for name in missing),
-        *(f"Nothing can switch {node} off: what runs there waits until somebody says that it is off" for node in waits),
-        *([f"That is {_some(disturbed)}. With resource-stickiness services stay"] if disturbed else []),
+        *(f"{name} would be down" for name in missing),
+        *(
+            f"No device can fence {node}. Its resources would not fail over until you confirm that it is powered off"
+            for node in waits
+        ),
+        *([f"Interrupted: {_some(disturbed)}. Set resource-stickiness to keep services in place"] if disturbed else []),
         *_quorum(now, then),
     )
     level = WRONG if missing else RISK if against else WELL
@@ -109,15 +112,17 @@ def _sentence(
     steps: Sequence[Supposition], missing: list[str], waits: list[str], disturbed: list[str], *, moved: bool
 ) -> str:
     if not steps:
-        return "Nothing is supposed to happen yet"
+        return "No events have been added yet"
     if missing:
-        return f"No: {_some(missing)} would run nowhere"
+        return f"No: {_some(missing)} would be down"
     if waits:
-        return f"Not by itself: nothing can switch {', '.join(waits)} off"
+        return f"Not automatically: no device can fence {', '.join(waits)}"
     if disturbed:
-        which = f"{len(disturbed)} services on nodes that are" if disturbed[1:] else "one service on a node that is"
-        return f"Yes, but {which} not concerned would be interrupted"
-    return f"Yes: all that runs now would go on{', some of it elsewhere' if moved else ''}"
+        which = (
+            (f"{len(disturbed)} services on unaffected nodes") if disturbed[1:] else "one service on an unaffected node"
+        )
+        return f"Yes, but {which} would be interrupted"
+    return f"Yes: all running services would survive{', some after failover' if moved else ''}"
 
 
 def _some(names: list[str]) -> str:
@@ -152,9 +157,9 @@ def _unfenced(picture: Picture, lost: list[str]) -> list[str]:
 
 def _quorum(now: ClusterStatus, then: ClusterStatus) -> Iterator[str]:
     if now.summary.coordinator.quorate and not then.summary.coordinator.quorate:
-        yield "The nodes that are left would have no quorum"
+        yield "The remaining nodes would have no quorum"
     if not now.summary.fencing_enabled:
-        yield "Fencing is off: a node that is lost may still write to shared disks"
+        yield "Fencing is disabled: a lost node may still write to shared disks"
 
 
 def _resources(now: ClusterStatus, then: ClusterStatus) -> Iterator[BeforeAfter]:

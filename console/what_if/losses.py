@@ -66,5 +66,5 @@ def _verdict(single: list[Loss]) -> tuple[str, str]:
     if wrong := [each.title for each in single if each.level == WRONG]:
         return WRONG, f"Not every service would survive the loss of {some(wrong)}"
     if risks := [each.title for each in single if each.level == RISK]:
-        return RISK, f"Every service should survive each single loss, with a risk at {some(risks)}"
-    return (WELL, "Every service would survive each single loss") if single else (RISK, "No node is online")
+        return RISK, f"Every service should survive any single failure, with warnings for {some(risks)}"
+    return (WELL, "Every service would survive any single failure") if single else (RISK, "No node is online")

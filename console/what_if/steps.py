@@ -58,9 +58,9 @@ class Supposition(Struct, frozen=True, forbid_unknown_fields=True):
         """Return a description of the event for display."""
         match self.kind:
             case "node":
-                return {"back": f"{self.name} is back"}.get(self.becomes, f"{self.name} is {self.becomes}")
+                return {"back": f"{self.name} comes online"}.get(self.becomes, f"{self.name} is {self.becomes}")
             case "quorum":
-                return "there is quorum" if self.becomes == "there" else "the quorum is lost"
+                return "the cluster has quorum" if self.becomes == "there" else "quorum is lost"
             case "ticket":
                 return f"the ticket {self.name} is {self.becomes}"
             case "operation":
@@ -80,7 +80,7 @@ def parse(words: str) -> Supposition:
         case ["operation", name, task, becomes, node]:
             return Supposition("operation", becomes, name, task, node)
     expected = "expected 'node NAME lost', 'quorum lost', 'ticket NAME revoked' or 'operation RSC monitor failed NODE'"
-    raise Failure(exit_codes.USAGE, f"'{words}' is no step: {expected}")
+    raise Failure(exit_codes.USAGE, f"'{words}' is not a valid step: {expected}")
 
 
 def put_in(status: StatusCopy, copy: WorkingCopy, step: Supposition) -> None:
