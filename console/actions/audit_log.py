@@ -55,7 +55,7 @@ def to_the_journal(note: Note) -> None:
 
 
 def _name(asker: OrderGiver) -> str:
-    return asker.user or "somebody"
+    return asker.user or "unknown user"
 
 
 def _note(job: Job, asker: OrderGiver, text: str, outcome: str) -> Note:

@@ -33,7 +33,7 @@ class Job(Struct):
     """The equivalent shell command. Empty if there is no single command."""
     began: int
     state: str = WORKING
-    """working, done or failed."""
+    """The job state: working, done or failed."""
     told: list[str] = field(default_factory=list)
     """Progress messages. If the job failed, the last message is the reason."""
     ended: int | None = None

@@ -61,22 +61,30 @@ def _tell_whether_it_counts(backend: Backend, tell: Tell) -> None:
 
 KINDS = {
     "access.look": OrderKind(
-        "Look", "Give {} read-only access", _COMMAND, partial(_give, LOOK), (LOOK,), leads_nowhere=True
+        "Read-only", "Give {} read-only access", _COMMAND, partial(_give, LOOK), (LOOK,), leads_nowhere=True
     ),
     "access.operate": OrderKind(
-        "Operate", "Give {} operator access", _COMMAND, partial(_give, OPERATE), (OPERATE,), leads_nowhere=True
+        "Operator", "Give {} operator access", _COMMAND, partial(_give, OPERATE), (OPERATE,), leads_nowhere=True
     ),
     "access.all": OrderKind(
-        "Everything", "Give {} full access", _COMMAND, partial(_give, ALL), (ALL,), leads_nowhere=True
+        "Full access", "Give {} full access", _COMMAND, partial(_give, ALL), (ALL,), leads_nowhere=True
     ),
-    "access.none": OrderKind("No access", "Remove all ACL roles from {}", _COMMAND, _take, ("none",), leads_nowhere=True),
+    "access.none": OrderKind(
+        "No access", "Remove all ACL roles from {}", _COMMAND, _take, ("none",), leads_nowhere=True
+    ),
     "cluster.access-lists": OrderKind(
-        "Enable ACLs", "Enable ACLs", "crm configure property enable-acl=true",
-        partial(_switch, "true"), leads_nowhere=True,
+        "Enable ACLs",
+        "Enable ACLs",
+        "crm configure property enable-acl=true",
+        partial(_switch, "true"),
+        leads_nowhere=True,
     ),
     "cluster.no-access-lists": OrderKind(
-        "Disable ACLs", "Disable ACLs", "crm configure property enable-acl=false",
-        partial(_switch, "false"), leads_nowhere=True,
+        "Disable ACLs",
+        "Disable ACLs",
+        "crm configure property enable-acl=false",
+        partial(_switch, "false"),
+        leads_nowhere=True,
         damage="Every user, including read-only users, will be able to change anything and run any agent as root.",
     ),
-}  # fmt: skip
+}

@@ -106,24 +106,47 @@ KINDS = {
         "Maintenance", "Put {} in maintenance mode", "crm node maintenance", partial(_attribute, "maintenance", "on")
     ),
     "node.ready": OrderKind(
-        "End maintenance", "Take {} out of maintenance mode", "crm node ready", partial(_attribute, "maintenance", "off")
+        "End maintenance",
+        "Take {} out of maintenance mode",
+        "crm node ready",
+        partial(_attribute, "maintenance", "off"),
     ),
     "node.fence": OrderKind(
-        "Fence", "Fence {}", "crm node fence", _fence, is_live=True, rehearsal=_rehearse_fence,
+        "Fence",
+        "Fence {}",
+        "crm node fence",
+        _fence,
+        is_live=True,
+        rehearsal=_rehearse_fence,
         damage="{} will be powered off or reset immediately. Its resources will not be stopped first.",
     ),
     "node.confirm-off": OrderKind(
-        "Confirm powered off", "Confirm that {} is powered off", "crm node clearstate", _confirm_off, is_live=True, rehearsal=_rehearse_off,
+        "Confirm powered off",
+        "Confirm that {} is powered off",
+        "crm node clearstate",
+        _confirm_off,
+        is_live=True,
+        rehearsal=_rehearse_off,
         damage="The cluster cannot verify this confirmation. If {} is still running, two nodes can write to "
-"the same disks and corrupt data. An unreachable node may still be running. Check the machine "
-"or disconnect its power before you confirm.",
+        "the same disks and corrupt data. An unreachable node may still be running. Check the machine "
+        "or disconnect its power before you confirm.",
     ),
     "node.switch-on": OrderKind(
-        "Power on", "Power on {}", "stonith_admin --unfence", _switch_on, is_live=True,
-        rehearsal=_rehearse_switching_on, leads_nowhere=True,
+        "Power on",
+        "Power on {}",
+        "stonith_admin --unfence",
+        _switch_on,
+        is_live=True,
+        rehearsal=_rehearse_switching_on,
+        leads_nowhere=True,
     ),
     "node.forget-fencing": OrderKind(
-        "Clear fencing history", "Clear the fencing history of {}", "stonith_admin --cleanup -H", _forget_fencing, is_live=True,
-        rehearsal=_rehearse_forgetting, leads_nowhere=True,
+        "Clear fencing history",
+        "Clear the fencing history of {}",
+        "stonith_admin --cleanup -H",
+        _forget_fencing,
+        is_live=True,
+        rehearsal=_rehearse_forgetting,
+        leads_nowhere=True,
     ),
-}  # fmt: skip
+}

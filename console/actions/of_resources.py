@@ -112,33 +112,52 @@ KINDS = {
         "Restart", "Restart {}", "crm resource restart", _restart, takes_many=True, ends_itself=True
     ),
     "resource.move": OrderKind("Move", "Move {}", "crm resource move", _move, takes_node=True),
-    "resource.clear": OrderKind("Clear constraints", "Clear the move and ban constraints of {}", "crm resource clear", _clear),
-    "resource.cleanup": OrderKind(
-        "Clean up", "Clean up {}", "crm resource cleanup", _forget, takes_node=True
+    "resource.clear": OrderKind(
+        "Clear constraints", "Clear the move and ban constraints of {}", "crm resource clear", _clear
     ),
+    "resource.cleanup": OrderKind("Clean up", "Clean up {}", "crm resource cleanup", _forget, takes_node=True),
     "resource.promote": OrderKind("Promote", "Promote {}", "crm resource promote", partial(_promotion, promoted=True)),
     "resource.demote": OrderKind("Demote", "Demote {}", "crm resource demote", partial(_promotion, promoted=False)),
     "resource.ban": OrderKind("Ban", "Ban {} from its node", "crm resource ban", _ban, takes_node=True),
     "resource.refresh": OrderKind(
-        "Refresh", "Refresh {}", "crm resource refresh", _refresh, takes_node=True, is_live=True,
-        rehearsal=_rehearse_refresh, leads_nowhere=True,
+        "Refresh",
+        "Refresh {}",
+        "crm resource refresh",
+        _refresh,
+        takes_node=True,
+        is_live=True,
+        rehearsal=_rehearse_refresh,
+        leads_nowhere=True,
     ),
     "resource.manage": OrderKind(
         "Manage", "Manage {}", "crm resource manage", partial(_meta, "is-managed", "true"), takes_many=True
     ),
     "resource.unmanage": OrderKind(
-        "Unmanage", "Unmanage {}", "crm resource unmanage", partial(_meta, "is-managed", "false"),
+        "Unmanage",
+        "Unmanage {}",
+        "crm resource unmanage",
+        partial(_meta, "is-managed", "false"),
         takes_many=True,
     ),
     "resource.maintenance": OrderKind(
-        "Maintenance", "Put {} in maintenance mode", "crm resource maintenance", partial(_meta, "maintenance", "true"), ("on",)
+        "Maintenance",
+        "Put {} in maintenance mode",
+        "crm resource maintenance",
+        partial(_meta, "maintenance", "true"),
+        ("on",),
     ),
     "resource.ready": OrderKind(
-        "End maintenance", "Take {} out of maintenance mode", "crm resource maintenance",
-        partial(_meta, "maintenance", "false"), ("off",),
+        "End maintenance",
+        "Take {} out of maintenance mode",
+        "crm resource maintenance",
+        partial(_meta, "maintenance", "false"),
+        ("off",),
     ),
     "resource.delete": OrderKind(
-        "Delete", "Delete {}", "crm -F configure delete", _delete,
+        "Delete",
+        "Delete {}",
+        "crm -F configure delete",
+        _delete,
         damage="{} will be stopped on all nodes and deleted, together with all constraints that refer to it.",
     ),
-}  # fmt: skip
+}

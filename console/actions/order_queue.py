@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from cib.requests import Write
 from console.actions.audit_log import OrderGiver, Say, begun, ended, to_the_journal
-from console.actions.carrying_out import TAKING_BACK as TAKING_BACK  # a part of this module for who follows jobs
+from console.actions.carrying_out import TAKING_BACK as TAKING_BACK  # re-exported
 from console.actions.carrying_out import carry_out
 from console.actions.confirmation import Confirmation, Signer, Version
 from console.actions.dry_run import MemoryBackend

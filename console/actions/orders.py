@@ -6,7 +6,7 @@ import shlex
 
 from console.actions import of_access, of_cluster, of_nodes, of_resources
 from console.actions.kinds import Order as Order
-from console.actions.kinds import OrderKind as OrderKind  # a part of this module for who gives orders
+from console.actions.kinds import OrderKind as OrderKind  # re-exported
 from console.actions.kinds import Tell as Tell
 from ipc import exit_codes
 from manage.ground.errors import did_you_mean

@@ -110,9 +110,6 @@ def _all(document: Document, subject: Subject) -> Iterator[tuple[str, bool]]:
     yield "manage ACLs", access.writes_lists
 
 
-# ---
-
-
 class ClusterUser(Struct, frozen=True):
     """A user who has credentials for the cluster or is named in an ACL."""
 

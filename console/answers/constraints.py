@@ -20,7 +20,7 @@ class Constraint(Struct, frozen=True):
 
     id: str
     kind: str
-    """location, colocation, order or rsc_ticket."""
+    """The constraint type: location, colocation, order or rsc_ticket."""
     resources: tuple[str, ...]
     """The resources that the constraint refers to."""
     text: str

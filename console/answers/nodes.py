@@ -23,7 +23,7 @@ class Node(Struct, frozen=True):
 
     name: str
     kind: str
-    """cluster, remote or guest."""
+    """The node type: cluster, remote or guest."""
     state: str
     """The node state as Pacemaker displays it."""
     level: str
@@ -39,6 +39,8 @@ class Node(Struct, frozen=True):
     """The node that hosts this guest node or container."""
     absent: str = ""
     """Why the cluster neither connects to this remote node nor fences it."""
+    unclean: bool = False
+    """Whether the node must be fenced before its resources can start elsewhere."""
 
 
 class Attribute(Struct, frozen=True):
@@ -125,7 +127,7 @@ def _node(status: ClusterStatus, view: NodeView) -> Node:
     ]  # fmt: skip
     return Node(
         view.name, view.kind, view.state, _level(view), view.coordinator, view.health_colour,
-        sum(not each.internal for each in view.running), tuple(failed), view.host, view.absent,
+        sum(not each.internal for each in view.running), tuple(failed), view.host, view.absent, view.unclean,
     )  # fmt: skip
 
 

@@ -21,7 +21,7 @@ class Overview(Struct, frozen=True):
     """The `cluster-name` property. Empty if it is not set."""
     sentence: str
     level: str
-    """wrong, risk or well."""
+    """The highest severity of any finding: wrong, risk or well."""
     answering: str
     """The node, file or report that supplied the data."""
     at: int

@@ -42,7 +42,7 @@ class Row(Struct, frozen=True):
     full_id: str
     """The ID including the instance number."""
     kind: str
-    """primitive, group, clone, bundle or replica."""
+    """The resource type: primitive, group, clone, bundle or replica."""
     agent: str
     state: str
     """The state for display, such as Started or Stopped."""
@@ -72,7 +72,7 @@ class ResourceFilter(Struct, frozen=True):
 
     text: str = ""
     state: str = ""
-    """A level of `Row`, or `failed`."""
+    """The display level to match, or `failed` for resources with a fail count."""
     node: str = ""
     tag: str = ""
     after: str = ""

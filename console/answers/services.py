@@ -17,11 +17,11 @@ WITH_ALL_DEEDS_MAX = 8
 """The number of badges up to which all actions are shown. Beyond it, each badge offers only Move."""
 _LOOKS: dict[State, tuple[str, str]] = {
     "down": (WRONG, "down"),
-    "waits": (WRONG, "waits"),
+    "waits": (WRONG, "waiting"),
     "changing": (BUSY, "changing"),
     "troubled": (RISK, "degraded"),
     "unknown": (OFF, "unknown"),
-    "runs": (WELL, "runs"),
+    "runs": (WELL, "running"),
     "off": (OFF, "stopped"),
 }
 """The display level and label of each service state, most severe first."""

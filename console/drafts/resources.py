@@ -155,7 +155,7 @@ def container_parts(thing: Container) -> list[FieldGroup]:
     """Return the form for a group or clone."""
     is_group = thing.keyword == "group"
     about = "List the members in start order." if is_group else "The primitive or group to clone."
-    member = Field("members", "members" if is_group else "of", " ".join(thing.members), "resources", about=about)
+    member = Field("members", "members" if is_group else "resource", " ".join(thing.members), "resources", about=about)
     member.required = True
     known: tuple[Setting, ...] = (*GROUP_META, *RESOURCE_META) if is_group else (*CLONE_META, *RESOURCE_META)
     first = () if is_group else ("promotable", "clone-max", "interleave")

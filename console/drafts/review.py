@@ -23,7 +23,7 @@ class DraftProblem(Struct, frozen=True):
 
     object: str
     severity: str
-    """error or warning"""
+    """Either `error` or `warning`."""
     text: str
     code: str
 

@@ -30,7 +30,7 @@ class Changed(Struct, frozen=True):
     name: str
     kind: str
     change: str
-    """new, changed or gone"""
+    """The type of change: new, changed or gone."""
     lines: tuple[str, ...]
     """The diff, with `+` and `-` prefixes and context lines."""
     problems: tuple[DraftProblem, ...]
@@ -94,7 +94,7 @@ def _changed(name: str, view: DraftedConfiguration, problems: list[DraftProblem]
     return Changed(
         name, kind_of((new or old)[0]), change, tuple(_differences(before, old, after, new)),
         tuple(each for each in problems if each.object == name),
-        tuple(dict.fromkeys(each.user or "somebody" for each in others if name in each.stage.names)),
+        tuple(dict.fromkeys(each.user or "another user" for each in others if name in each.stage.names)),
     )  # fmt: skip
 
 

@@ -51,11 +51,21 @@ def first_steps(copy: WorkingCopy) -> list[SetupStep]:
     has_address = any(kind in _ADDRESSES for _, kind in agents)
     has_service = any(standard != "stonith" and kind not in _ADDRESSES for standard, kind in agents)
     steps = [
-        SetupStep("Fencing", "Fencing powers off a lost node before its services fail over. Without it, failover is blocked "
-"or can corrupt data.", "/wizards/fencing", is_fenced),
-        SetupStep("Virtual IP address", "Clients connect to this address, which moves with the service.", "/wizards/virtual-ip", has_address),
+        SetupStep(
+            "Fencing",
+            "Fencing powers off a lost node before its services fail over. Without it, failover is blocked "
+            "or can corrupt data.",
+            "/wizards/fencing",
+            is_fenced,
+        ),
+        SetupStep(
+            "Virtual IP address",
+            "Clients connect to this address, which moves with the service.",
+            "/wizards/virtual-ip",
+            has_address,
+        ),
         SetupStep("Service", "Choose a wizard below.", "", has_service),
-    ]  # fmt: skip
+    ]
     return [] if all(step.done for step in steps) or (is_fenced and has_service) else steps
 
 

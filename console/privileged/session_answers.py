@@ -139,7 +139,7 @@ class SessionAnswers:
         if owner != session.user and not await self._manages(session.user):
             return Refused(asked.id, _NOT_HIS, "rights")
         if of_session:  # Revoke unknown sessions too, because they may reach this node later.
-            self._end_session(asked.name, owner or "somebody", now, by=session.user)
+            self._end_session(asked.name, owner or "another user", now, by=session.user)
             return Ended(asked.id)
         if owner is None:
             return Refused(asked.id, f"there is no token '{asked.name}' on this node", "missing")

@@ -75,9 +75,6 @@ class Help:
         return Response(found, media_type="application/json")
 
 
-# ---
-
-
 Answer = Callable[[Picture, Request], object]
 """A function that builds the response data for a request. It may raise Failure."""
 

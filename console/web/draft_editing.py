@@ -120,7 +120,9 @@ class Editing:
             draft = self._draft(request) or Draft(user, now)
             before, name = draft.stage, there.name or given.get("id", "").strip()
             try:
-                draft.change(now, name or "lines", lambda copy: save(copy, opened(copy, subject, known), view, typed))
+                draft.change(
+                    now, name or "text edit", lambda copy: save(copy, opened(copy, subject, known), view, typed)
+                )
                 if draft.stage is not before:
                     draft.sent.append(once)
                     if "draft" not in request.path_params:

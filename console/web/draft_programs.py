@@ -43,7 +43,7 @@ class Resolution(msgspec.Struct, forbid_unknown_fields=True):
 
     name: str
     whose: str
-    """theirs or yours"""
+    """The version to keep: `theirs` (the cluster's) or `yours` (the draft's)."""
 
 
 class Commit(msgspec.Struct, forbid_unknown_fields=True):
@@ -93,7 +93,7 @@ class DraftPrograms:
         def make(picture: Picture) -> str:
             draft = Draft(user, picture.copy.base)
             if text.strip():
-                draft.change(picture.copy.base, "lines", lambda copy: add_lines(copy, text))
+                draft.change(picture.copy.base, "text edit", lambda copy: add_lines(copy, text))
             self._room.drafts.keep(draft)
             return draft.name
 
@@ -148,7 +148,7 @@ class DraftPrograms:
     async def _lines(self, request: Request) -> Response:
         """Add or update objects, as `crm configure load update` does."""
         text = await _text(request)
-        return await self._change(request, "lines", lambda copy: add_lines(copy, text))
+        return await self._change(request, "text edit", lambda copy: add_lines(copy, text))
 
     async def _change(self, request: Request, said: str, work: Callable[[WorkingCopy], None]) -> Response:
         await self._room.run(request, lambda picture: self._room.draft(request).change(picture.copy.base, said, work))

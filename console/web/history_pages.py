@@ -29,7 +29,7 @@ from manage.history.timeline import KINDS
 HISTORY = "/history"
 FRAMES = (("1h", "hour"), ("12h", "12 hours"), ("24h", "24 hours"), ("7d", "week"))
 """The preset time ranges."""
-VIEWS = (("everything", ""), ("problems", "failure,fencing,node,trouble"), ("configuration changes", "change"))
+VIEWS = (("all events", ""), ("problems", "failure,fencing,node,trouble"), ("configuration changes", "change"))
 """The preset event filters."""
 NO_FILES = (exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.UNIMPLEMENTED)
 """The errors after which the page falls back to the operation history in the CIB."""

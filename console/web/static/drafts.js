@@ -1,15 +1,16 @@
-// Keeps what is typed, and drafts, in this browser: a login may end, and a node be lost. Secrets are not kept.
+// Backs up form input and drafts in the browser, so that they survive an expired session or a node failure.
+// Secrets are never stored.
 
-const TYPED = "typed:"; // before a user and the address of a form; keys.js forgets his when he logs out
-const DRAFT = "draft:"; // before the name of a draft
-const SENT = "sent"; // the form that was sent last: once its draft is shown it needs no memory any more
+const TYPED = "typed:"; // Key prefix for form input, followed by the user and URL. keys.js clears it on logout.
+const DRAFT = "draft:"; // Key prefix for drafts, followed by the draft ID.
+const SENT = "sent"; // The last submitted form. Its backup is deleted when the resulting draft is shown.
 const KEPT_MS = 30 * 86_400_000;
 const form = document.getElementById("edit");
 const shown = document.getElementById("draft");
 const offer = document.getElementById("kept-here");
 
-/** The memory of this browser; one that keeps nothing has none. */
-function memory(kind, work) {
+/** Call `work` with the named web storage. Return undefined if storage is unavailable. */
+function withStorage(kind, work) {
   try {
     return work(window[kind]);
   } catch {
@@ -17,17 +18,17 @@ function memory(kind, work) {
   }
 }
 
-const recall = (key) => memory("localStorage", (kept) => JSON.parse(kept.getItem(key)));
-const remember = (key, value) => memory("localStorage", (kept) => kept.setItem(key, JSON.stringify(value)));
-const forget = (key) => memory("localStorage", (kept) => kept.removeItem(key));
-const keys = (start) => memory("localStorage", (kept) => Object.keys(kept).filter((key) => key.startsWith(start))) ?? [];
+const recall = (key) => withStorage("localStorage", (kept) => JSON.parse(kept.getItem(key)));
+const remember = (key, value) => withStorage("localStorage", (kept) => kept.setItem(key, JSON.stringify(value)));
+const forget = (key) => withStorage("localStorage", (kept) => kept.removeItem(key));
+const keys = (start) => withStorage("localStorage", (kept) => Object.keys(kept).filter((key) => key.startsWith(start))) ?? [];
 
 // --- forms
 
 const address = `${TYPED}${document.body.dataset.user} ` + location.pathname + location.search;
 const fields = () => [...form.elements].filter((each) => each.name && !["hidden", "password", "submit"].includes(each.type));
 
-/** Secrets in lines and XML as they are shown; the server keeps what is behind a mask that it knows. */
+/** Mask the secrets in crm syntax or XML. The server restores the masked values that it knows. */
 function masked(text) {
   const names = String.raw`[\w.-]*(?:passw|passphrase|secret|api_?key)[\w.-]*|community`;
   const value = String.raw`"(?:[^"\\]|\\.)*"|'[^']*'|[^\s"'\\]+`;
@@ -37,13 +38,13 @@ function masked(text) {
     .replace(new RegExp(`(value=)(${value})([^>]*?name="(?:${names})")`, "gi"), '$1"******"$3');
 }
 
-function keepTyped() {
+function saveInput() {
   const typed = fields().map((each) => [each.name, masked(each.value)]);
   remember(address, { at: Date.now(), user: document.body.dataset.user, typed });
 }
 
-/** Puts in what was typed here before, and says so. */
-function putIn() {
+/** Restore the saved input of this form and show a notice. */
+function restoreInput() {
   const kept = recall(address);
   if (!kept) return;
   let isOther = false;
@@ -58,10 +59,10 @@ function putIn() {
   const note = document.createElement("p");
   note.className = "notice";
   note.setAttribute("role", "status");
-  note.append("What you had typed here is back. Passwords are not kept. ");
+  note.append("Your unsaved input was restored, except for passwords. ");
   const button = document.createElement("button");
   button.type = "button";
-  button.textContent = "Forget it";
+  button.textContent = "Discard";
   button.addEventListener("click", () => {
     forget(address);
     location.reload();
@@ -70,7 +71,7 @@ function putIn() {
   form.prepend(note);
 }
 
-/** Says what a value may be, as soon as it is another thing. */
+/** Validate a field while the user types, and show the expected format. */
 function check({ target }) {
   if (!target.pattern) return;
   const isWrong = target.validity.patternMismatch;
@@ -84,7 +85,7 @@ function check({ target }) {
   notes.prepend(problem);
 }
 
-/** One more row for names that have no field, once the last one is used. */
+/** Add an empty row for custom attributes when the last one is used. */
 function addRow({ target }) {
   const rows = target.closest(".others")?.querySelectorAll(".field");
   const last = rows?.[rows.length - 1];
@@ -101,14 +102,14 @@ function addRow({ target }) {
 }
 
 if (form) {
-  if (!form.querySelector("[role=alert]") && !document.querySelector("main > [role=alert]")) putIn();
+  if (!form.querySelector("[role=alert]") && !document.querySelector("main > [role=alert]")) restoreInput();
   form.addEventListener("input", (event) => {
     check(event);
     addRow(event);
-    keepTyped();
+    saveInput();
   });
-  form.addEventListener("submit", () => memory("sessionStorage", (kept) => kept.setItem(SENT, address)));
-  // The page follows the cluster; what is being filled in stays as it is.
+  form.addEventListener("submit", () => withStorage("sessionStorage", (kept) => kept.setItem(SENT, address)));
+  // Live updates must not overwrite the form.
   document.addEventListener("renew", ({ detail }) => {
     detail.getElementById("edit")?.replaceWith(detail.importNode(form, true));
   });
@@ -116,7 +117,7 @@ if (form) {
 
 // --- drafts
 
-function bringBack(key, kept) {
+function restoreForm(key, kept) {
   const line = document.createElement("form");
   line.method = "post";
   line.action = "/drafts";
@@ -126,10 +127,10 @@ function bringBack(key, kept) {
   content.name = "kept";
   content.value = JSON.stringify(kept.draft);
   const button = document.createElement("button");
-  button.textContent = `Go on with ${kept.draft.names.slice(0, 5).join(", ")}`;
+  button.textContent = `Restore the draft of ${kept.draft.names.slice(0, 5).join(", ")}`;
   const away = document.createElement("button");
   away.type = "button";
-  away.textContent = "Forget it";
+  away.textContent = "Discard";
   away.addEventListener("click", () => {
     forget(key);
     line.remove();
@@ -143,10 +144,10 @@ for (const key of keys(TYPED).concat(keys(DRAFT))) {
   if (!(recall(key)?.at > Date.now() - KEPT_MS)) forget(key);
 }
 if (shown) {
-  const sent = memory("sessionStorage", (kept) => kept.getItem(SENT));
+  const sent = withStorage("sessionStorage", (kept) => kept.getItem(SENT));
   if (sent) {
     forget(sent);
-    memory("sessionStorage", (kept) => kept.removeItem(SENT));
+    withStorage("sessionStorage", (kept) => kept.removeItem(SENT));
   }
   const { draft, user, state } = shown.dataset;
   const content = JSON.parse(shown.dataset.kept);
@@ -160,7 +161,7 @@ if (offer) {
     const name = key.slice(DRAFT.length);
     const kept = recall(key);
     if (known.has(name) || kept.user !== offer.dataset.user || (offer.dataset.only ?? name) !== name) continue;
-    offer.append(bringBack(key, kept));
+    offer.append(restoreForm(key, kept));
     offer.hidden = false;
   }
 }

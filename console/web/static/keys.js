@@ -1,5 +1,5 @@
-// Keys, a button beside each command that copies it, and a browser that forgets who logs out.
-// Every page can be read and used without this.
+// Keyboard shortcuts, Copy buttons for commands, and removal of saved input on logout.
+// All pages also work without this script.
 
 const dialog = document.getElementById("keys");
 const hint = document.getElementById("keys-hint");
@@ -12,7 +12,7 @@ function isOn() {
   try {
     return localStorage.getItem(KEPT) !== "off";
   } catch {
-    return true; // a browser that keeps nothing
+    return true; // Storage is unavailable.
   }
 }
 
@@ -20,7 +20,7 @@ function keep(on) {
   try {
     localStorage.setItem(KEPT, on ? "on" : "off");
   } catch {
-    // then it holds for this page
+    // Without storage, the setting applies only to this page.
   }
 }
 
@@ -34,8 +34,8 @@ function pressed(event) {
   const typing = event.target.closest("input, select, textarea, dialog");
   if (!choice.checked || typing || event.ctrlKey || event.metaKey || event.altKey) return;
   const key = event.key;
-  const room = began && places[key] && document.querySelector(`nav a[href="${places[key]}"]`);
-  if (room) room.click();
+  const link = began && places[key] && document.querySelector(`nav a[href="${places[key]}"]`);
+  if (link) link.click();
   else if (key === "/") document.querySelector("header input[type=search]").focus();
   else if (key === "j") step(1);
   else if (key === "k") step(-1);
@@ -48,7 +48,7 @@ function pressed(event) {
   event.preventDefault();
 }
 
-/** Puts a button beside a command, where this browser lets pages copy. */
+/** Add a Copy button to a command, if the clipboard API is available. */
 function addCopying(command) {
   if (!navigator.clipboard) return;
   const button = document.createElement("button");
@@ -67,7 +67,7 @@ async function copy(event) {
   setTimeout(() => (button.textContent = "Copy"), 2000);
 }
 
-/** What he has typed and drafted is not for whoever sits here next. A login that merely ends keeps it. */
+/** Delete the user's saved input and drafts on logout. An expired session keeps them. */
 function forgetUser() {
   try {
     for (const key of Object.keys(localStorage).filter((each) => /^(typed|draft):/.test(each))) {
@@ -76,7 +76,7 @@ function forgetUser() {
       }
     }
   } catch {
-    // it has kept nothing
+    // Storage is unavailable, so there is nothing to delete.
   }
 }
 

@@ -1,15 +1,15 @@
-// Keeps a page as the cluster is: one stream of events while somebody sees it, and a look each minute in any case.
+// Keeps the page up to date. A visible page uses the event stream, and a hidden page polls once a minute.
 
 import { renewAll } from "./renew.js";
 
-const OLD_MS = 12_000; // without a sign of life
-const HIDDEN_MS = 30_000; // then the stream ends: a browser has six connections to a host, and a phone its battery
-const LOOK_MS = 60_000; // what depends on the time alone changes without an event
+const OLD_MS = 12_000; // The page is stale after this long without a response.
+const HIDDEN_MS = 30_000; // A hidden page then closes its stream, to save connections (six per host) and battery.
+const REFRESH_MS = 60_000; // Time-dependent state changes without an event.
 const ANSWER_MS = 10_000;
-const READ_MS = 1000; // nobody agrees to what has come under his finger just now; who types a name has seen it
-const TELL_MS = 10_000; // what is read aloud comes no more often
-const SETTLED_MS = 1500; // and only what has been so for this long
-const AGAIN_MS = 1000; // for a page that waits for something of which the stream says nothing
+const READ_MS = 1000; // Ignore a confirmation this soon after the page changed, unless it includes a typed name.
+const ANNOUNCE_MS = 10_000; // The minimum interval between screen reader announcements.
+const SETTLED_MS = 1500; // A state must last this long to be announced.
+const AGAIN_MS = 1000; // The polling interval for results that the stream does not report.
 const NEWS_MS = 8000;
 const REPORTED_MAX = 100;
 const PAUSES_MS = [1000, 2000, 4000, 5000];
@@ -19,41 +19,41 @@ const way = silence.querySelector("a");
 const news = document.getElementById("news");
 const told = document.getElementById("told");
 const clock = (at) => new Date(at).toLocaleTimeString([], { hour12: false });
-const tabs = new BroadcastChannel("live"); // of this browser
+const tabs = new BroadcastChannel("live"); // Reaches the other tabs of this browser.
 const reported = new Set();
-let known = told.dataset.urgent.split("\n").filter(Boolean); // what a listener believes
-let telling;
+let known = told.dataset.urgent.split("\n").filter(Boolean); // The problems already announced.
+let announcement;
 let stream;
 let hiding;
 let retry;
 let attempt = 0;
-let heard = Date.now();
-let looked = Date.now();
+let lastResponse = Date.now();
+let refreshedAt = Date.now();
 let changed = 0;
 let spoke = 0;
-let isLooking = false;
-let isOut = false; // the login has ended
+let isRefreshing = false;
+let isOut = false; // Whether the session has ended.
 let isLost = document.body.classList.contains("old");
 
-/** Asks for this page again, and takes over what has changed. */
-async function look() {
-  if (isLooking) return;
-  isLooking = true;
+/** Fetch this page again and merge the changes into the DOM. */
+async function refresh() {
+  if (isRefreshing) return;
+  isRefreshing = true;
   try {
     const patience = new AbortController();
     const limit = setTimeout(() => patience.abort(), ANSWER_MS);
     const answer = await fetch(location.href, { signal: patience.signal });
     clearTimeout(limit);
-    hear();
+    markAlive();
     if (answer.redirected && new URL(answer.url).pathname === "/login") {
       leave();
       return;
     }
     const next = new DOMParser().parseFromString(await answer.text(), "text/html");
     if (!next.getElementById("notices")) return;
-    // An order that is not possible now, or an answer that is given once: what it says, and what is typed there, stays.
+    // After an error or redirect, keep the main content and any typed input.
     const isSame = answer.ok && !answer.redirected;
-    if (isSame) document.dispatchEvent(new CustomEvent("renew", { detail: next })); // other scripts add what is theirs
+    if (isSame) document.dispatchEvent(new CustomEvent("renew", { detail: next })); // Lets other scripts adjust it.
     const before = document.querySelector("main").textContent;
     const parts = ["header .sentence", "#notices", ...(isSame ? ["main", "footer p"] : [])];
     renewAll(parts.map((part) => [document.querySelector(part), next.querySelector(part)]).filter(([a, b]) => a && b));
@@ -62,18 +62,18 @@ async function look() {
     document.body.className = next.body.className;
     page.dataset.state = next.documentElement.dataset.state;
     page.toggleAttribute("data-again", next.documentElement.hasAttribute("data-again"));
-    looked = Date.now();
+    refreshedAt = Date.now();
     next.querySelectorAll("#news li").forEach(add);
-    askElsewhere();
+    showPeerStatus();
   } catch {
-    // nobody answered: the next sign of life, or its absence, is told
+    // The request failed. watch() shows a notice if the server stays unreachable.
   } finally {
-    isLooking = false;
+    isRefreshing = false;
   }
 }
 
-/** Puts in what other nodes say, where ours has lost the cluster. */
-async function askElsewhere() {
+/** Show the status from other nodes while the local controller is not responding. */
+async function showPeerStatus() {
   const place = document.getElementById("elsewhere");
   if (!place) return;
   const answer = await fetch("/elsewhere").catch(() => undefined);
@@ -85,21 +85,21 @@ async function askElsewhere() {
   else place.replaceChildren(found);
 }
 
-/** A sign of life. */
-function hear() {
-  heard = Date.now();
+/** Record a response from the server and clear the stale-data notice. */
+function markAlive() {
+  lastResponse = Date.now();
   if (!silence.hidden && !isOut) {
     silence.hidden = true;
-    look();
+    refresh();
   }
 }
 
-/** The login has ended. What is typed stays, and the way back leads here. */
+/** Show that the session has ended. Typed input is kept, and the login link returns to this page. */
 function leave() {
   isOut = true;
   follow(false);
   clearTimeout(retry);
-  silence.querySelector("span").textContent = "You are not logged in any more.";
+  silence.querySelector("span").textContent = "Your session has ended.";
   way.href = `/login?to=${encodeURIComponent(location.pathname + location.search)}`;
   way.textContent = "Log in";
   silence.hidden = false;
@@ -112,81 +112,81 @@ function follow(wanted = true) {
   if (!stream) return;
   stream.addEventListener("open", () => (attempt = 0));
   stream.addEventListener("state", (event) => {
-    hear();
+    markAlive();
     const state = JSON.parse(event.data);
     if (document.hidden) summarize(state.name, state.urgent);
-    else if (event.lastEventId !== page.dataset.state) look();
+    else if (event.lastEventId !== page.dataset.state) refresh();
     announce(state);
   });
   stream.addEventListener("event", (event) => {
-    hear();
+    markAlive();
     report(JSON.parse(event.data));
   });
   stream.addEventListener("tick", (event) => {
-    hear();
+    markAlive();
     const { lost } = JSON.parse(event.data);
-    if (lost !== isLost || Date.now() - looked > LOOK_MS) look();
-    else if (lost) askElsewhere(); // the cluster goes on without this node, which hears nothing of it
+    if (lost !== isLost || Date.now() - refreshedAt > REFRESH_MS) refresh();
+    else if (lost) showPeerStatus(); // This node receives no cluster events, so poll the others.
     isLost = lost;
   });
   stream.addEventListener("reset", () => {
     if (!document.querySelector("main :is(input, textarea):focus")) location.reload();
   });
   stream.addEventListener("bye", leave);
-  stream.addEventListener("error", tryAgain); // a browser does so only after some errors, and not soon
+  stream.addEventListener("error", tryAgain); // Built-in reconnection is slow and skips some errors.
 }
 
-/** After a stream has ended, or nothing came of it. */
+/** Reconnect the stream with randomised backoff. */
 function tryAgain() {
   follow(false);
   clearTimeout(retry);
   retry = setTimeout(async () => {
     retry = undefined;
     if (document.hidden || isOut) return;
-    await look(); // it may be the login
+    await refresh(); // This detects an expired session.
     if (isOut) return;
-    if (Date.now() - heard < OLD_MS) follow();
+    if (Date.now() - lastResponse < OLD_MS) follow();
     else tryAgain();
   }, PAUSES_MS[Math.min(attempt++, 3)] * (0.75 + Math.random() / 2));
 }
 
 function watch() {
   age();
-  if (isOut || document.hidden || Date.now() - heard <= OLD_MS) return;
+  if (isOut || document.hidden || Date.now() - lastResponse <= OLD_MS) return;
   if (silence.hidden) {
     const state = clock(document.querySelector("footer time").dateTime);
     silence.querySelector("span").textContent =
-      `No answer from ${silence.dataset.node} since ${clock(heard)}. You see the state of ${state}.`;
+      `No response from ${silence.dataset.node} since ${clock(lastResponse)}. Showing the status from ${state}.`;
     silence.hidden = false;
   }
-  if (!retry) tryAgain(); // a machine that has slept hears nothing of a connection that is gone
+  if (!retry) tryAgain(); // After a suspend, a dead connection raises no error.
 }
 
-/** For those who see nothing but the name of the page. */
+/** Show the number of critical problems in the title of a hidden tab. */
 function summarize(name, urgent) {
   document.title = `${urgent.length ? `(${urgent.length}!) ` : ""}${name || "Cluster"}`;
 }
 
-/** Has read aloud what needs somebody, and that nothing does any more: once, and only while it is true. */
+/** Announce new critical problems, and their resolution, to screen readers once. */
 function announce({ urgent, tone, sentence }) {
   const fresh = urgent.filter((each) => !known.includes(each));
   const isOver = known.length && !urgent.length && tone !== "busy";
   const text = isOver ? sentence : fresh.join(". ");
-  if (text === telling?.text) return; // a cluster that never rests would put it off for ever
-  clearTimeout(telling?.timer);
-  telling = undefined;
+  if (text === announcement?.text) return; // Restarting the timer on each update could delay it forever.
+  clearTimeout(announcement?.timer);
+  announcement = undefined;
   if (!text) {
     if (urgent.length) known = urgent;
     return;
   }
   const speak = () => {
-    [known, spoke, telling] = [urgent, Date.now(), undefined];
+    [known, spoke, announcement] = [urgent, Date.now(), undefined];
     told.textContent = text;
   };
-  telling = { text, timer: setTimeout(speak, Math.max(SETTLED_MS, spoke + TELL_MS - Date.now())) };
+  announcement = { text, timer: setTimeout(speak, Math.max(SETTLED_MS, spoke + ANNOUNCE_MS - Date.now())) };
 }
 
-/** One sentence about what has just happened; the page follows. */
+/** Show a notification for a cluster event and highlight the affected rows. */
 function report({ at, text, level, user, resource, node }) {
   for (const name of [resource, node]) {
     if (name) document.querySelector(`tr[data-key="${CSS.escape(name)}"]`)?.classList.add("stirred");
@@ -199,14 +199,14 @@ function report({ at, text, level, user, resource, node }) {
   add(line);
 }
 
-/** Shows it for a while, and once: a page that was asked for meanwhile has it as well. */
+/** Display a notification briefly. Skip duplicates, since a refreshed page also lists recent events. */
 function add(line) {
   const key = line.querySelector("time").dateTime.slice(0, 19) + line.firstChild.textContent;
   line.remove();
   if (reported.has(key)) return;
   reported.add(key);
   if (reported.size > REPORTED_MAX) reported.delete(reported.values().next().value);
-  if (location.pathname === document.querySelector(".cluster").pathname && line.className === "wrong") return; // said there
+  if (location.pathname === document.querySelector(".cluster").pathname && line.className === "wrong") return; // Already shown.
   const cross = document.createElement("button");
   cross.type = "button";
   cross.textContent = "×";
@@ -226,23 +226,23 @@ function age() {
   }
 }
 
-// The connections are for those that somebody sees.
+// Hidden tabs give up their connection when another tab opens a stream.
 tabs.addEventListener("message", () => document.hidden && follow(false));
 document.addEventListener("visibilitychange", () => {
   clearTimeout(hiding);
   if (document.hidden) {
     hiding = setTimeout(() => follow(false), HIDDEN_MS);
   } else if (!isOut) {
-    look();
+    refresh();
     if (!stream) follow();
   }
 });
-// What is old can't be acted upon, neither by hand nor by key.
+// Block actions on a stale page, whether by pointer or keyboard.
 function check(event) {
-  const isOrder = event.target.closest('main :is(a[href^="/act"], button:not([type=button]), form)');
+  const isAction = event.target.closest('main :is(a[href^="/act"], button:not([type=button]), form)');
   const { expect, confirm } = event.target.closest("form")?.elements ?? {};
-  const isAgreement = expect && !confirm && Date.now() - changed < READ_MS;
-  if (!isOrder || (silence.hidden && !isAgreement)) return;
+  const isTooEarly = expect && !confirm && Date.now() - changed < READ_MS;
+  if (!isAction || (silence.hidden && !isTooEarly)) return;
   event.preventDefault();
   if (!silence.hidden) silence.scrollIntoView({ block: "center" });
 }
@@ -251,10 +251,10 @@ way.addEventListener("click", (event) => {
   if (isOut) return;
   event.preventDefault();
   attempt = 0;
-  look();
+  refresh();
 });
 setInterval(watch, 1000);
-setInterval(() => page.hasAttribute("data-again") && !document.hidden && !isOut && look(), AGAIN_MS);
+setInterval(() => page.hasAttribute("data-again") && !document.hidden && !isOut && refresh(), AGAIN_MS);
 setInterval(async () => {
   if (!document.hidden || stream || isOut) return;
   const answer = await fetch("/api/v1/cluster").catch(() => undefined);
@@ -262,7 +262,7 @@ setInterval(async () => {
     const { name, urgent } = await answer.json();
     summarize(name, urgent);
   }
-}, LOOK_MS);
+}, REFRESH_MS);
 news.querySelectorAll("li").forEach(add);
-askElsewhere();
+showPeerStatus();
 follow();

@@ -1,10 +1,10 @@
-// Makes a part of a page like its newest version, and leaves alone what somebody types into, has opened or points at.
+// Merges a new version of the page into the DOM, preserving typed input, expanded sections and the pointer's target.
 
-const later = new Map(); // rows that would move under a hand, with how they will be
+const later = new Map(); // Deferred row changes, by table body.
 const button = document.getElementById("later");
 const hand = matchMedia("(hover: hover)");
 
-/** What an element is, so that its newest version is found among others. A control that does something else is another. */
+/** Return the key that matches a node to its new version. Controls with different targets never match. */
 function kind(node) {
   if (node.nodeType !== Node.ELEMENT_NODE) return node.nodeType;
   const { href, name, value } = node.matches("a, button") ? node : {};
@@ -13,7 +13,7 @@ function kind(node) {
 
 const isHeld = (rows) => rows.contains(document.activeElement) || (hand.matches && rows.matches(":hover"));
 
-/** Makes `now` like `next`, which is used up. */
+/** Update `now` to match `next`, whose children may be moved. */
 export function renew(now, next) {
   if (now.isEqualNode(next)) return;
   if (now.nodeType !== Node.ELEMENT_NODE) {
@@ -31,7 +31,7 @@ export function renew(now, next) {
   arrange(now, pairs(now, next));
 }
 
-/** The children as they are to be: each of the newest with the one that it is the newest version of, if there is any. */
+/** Return the new list of children, reusing and updating existing nodes where they match. */
 function pairs(now, next) {
   const known = new Map();
   for (const child of now.childNodes) known.set(kind(child), [...(known.get(kind(child)) ?? []), child]);
@@ -48,10 +48,10 @@ function arrange(parent, wanted) {
   const changes = isTable && isHeld(parent) ? moved(parent, wanted) : 0;
   if (changes) later.set(parent, { wanted, changes });
   else put(parent, wanted);
-  if (isTable) tell();
+  if (isTable) updateButton();
 }
 
-/** How many rows would come, go, or stand elsewhere. */
+/** Return the number of rows that would be added, removed or reordered. */
 function moved(parent, wanted) {
   const [before, after] = [[...parent.children], wanted.filter((node) => node.nodeType === Node.ELEMENT_NODE)];
   const stay = after.filter((row) => row.parentNode === parent);
@@ -71,10 +71,10 @@ function put(parent, wanted) {
   if (focus.isConnected && focus !== document.activeElement) focus.focus({ preventScroll: true });
 }
 
-function tell() {
+function updateButton() {
   const count = [...later.values()].reduce((sum, { changes }) => sum + changes, 0);
   button.hidden = !count;
-  button.textContent = `${count} ${count === 1 ? "change" : "changes"}: show`;
+  button.textContent = `Show ${count} ${count === 1 ? "change" : "changes"}`;
 }
 
 function show(all) {
@@ -84,19 +84,19 @@ function show(all) {
       put(parent, wanted);
     }
   }
-  tell();
+  updateButton();
 }
 
-/** Renews some parts of the page; what somebody points at stays where it is on the screen. */
+/** Update several parts of the page, keeping the hovered or focused control at its screen position. */
 export function renewAll(parts) {
   const held = document.querySelector("main :is(a, button, summary):is(:hover, :focus)");
   const before = held?.getBoundingClientRect().top;
-  document.documentElement.style.overflowAnchor = held ? "none" : ""; // else the browser does the same once more
+  document.documentElement.style.overflowAnchor = held ? "none" : ""; // Avoid a second scroll correction.
   parts.forEach(([now, next]) => renew(now, next));
   if (held?.isConnected) scrollBy({ top: held.getBoundingClientRect().top - before, behavior: "instant" });
 }
 
 button.addEventListener("click", () => show(true));
 for (const kind of ["pointerover", "focusout"]) {
-  document.addEventListener(kind, () => later.size && setTimeout(show)); // once the focus is where it goes
+  document.addEventListener(kind, () => later.size && setTimeout(show)); // Wait until the focus has moved.
 }

@@ -1,7 +1,7 @@
-// Loads the page again once it is known what the order leads to, and leaves it alone until then.
+// Polls until an action's preview is ready, then reloads the page.
 
-const STILL_ASKING = 202;
+const PENDING = 202;
 let answer;
 do answer = await fetch(location.href, { headers: { "x-waits": "1" } }).catch(() => undefined);
-while (answer?.status === STILL_ASKING);
+while (answer?.status === PENDING);
 setTimeout(() => location.reload(), answer?.ok ? 0 : 2000);
