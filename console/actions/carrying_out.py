@@ -76,7 +76,7 @@ def carry_out(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Chang
                 before = Before.now(backend)
                 _work(backend, job, kind, keep, before.data)
                 if not kind.leads_nowhere:
-                    wait_until_idle(backend, lambda told: job.tell(told.text) if isinstance(told, StillToDo) else None)
+                    wait_until_idle(backend, lambda progress: _report_pending(job, progress))
                     _compare(backend, job, before)
                 state = FAILED if job.mishaps else DONE
         else:
@@ -93,6 +93,11 @@ def carry_out(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Chang
     finally:
         job.ended = int(time.time())
         job.state = state
+
+
+def _report_pending(job: Job, progress: object) -> None:
+    if isinstance(progress, StillToDo):
+        job.tell(f"Pending after {progress.after_s:.0f} s: {', '.join(progress.plans)}")
 
 
 def _compare(backend: Backend, job: Job, before: Before) -> None:

@@ -7,7 +7,7 @@ from functools import lru_cache
 from msgspec import Struct
 
 from console.answers.remedies import Way, way
-from console.answers.wording import begun, plainly
+from console.answers.wording import begun
 from console.picture import Picture
 from manage.status.checks import CheckResult, check_results
 from manage.status.finding import LEVELS, RISK, UNSEEN, WELL, WRONG, Fact, Finding
@@ -131,8 +131,8 @@ def _trouble(picture: Picture, finding: Finding, names: set[str], waiting: set[s
     is_about_state = finding.check in ("nodes", "resources", "failures")
     return Trouble(
         level=finding.level,
-        text=begun(plainly(finding.summary or finding.text), names),
-        cause=begun(plainly(finding.cause), names),
+        text=begun(finding.summary or finding.text, names),
+        cause=begun(finding.cause, names),
         ways=tuple(ways),
         last=finding.last or (max(failed, default=0) if is_about_state else 0) or None,
         resources=finding.resources,

@@ -11,7 +11,6 @@ from console.answers.buttons import Choice, choices, for_resource
 from console.answers.last_operations import Event, events
 from console.answers.remedies import Way, way
 from console.answers.resources import Row, failures_by_resource, row_of
-from console.answers.wording import plainly
 from console.picture import Picture
 from ipc import exit_codes
 from manage.configuration.references import constraints_of, refers_to
@@ -97,7 +96,7 @@ def resource_details(picture: Picture, name: str) -> ResourceDetails:
     own, row = _configured(picture, view.id), row_of(view, counts)
     return ResourceDetails(
         resource=row,
-        why=plainly(text_lines(explanation)[0]) if picture.is_whole else _NOT_KNOWN,
+        why=text_lines(explanation)[0] if picture.is_whole else _NOT_KNOWN,
         ways=tuple(dict.fromkeys(ways)),
         members=[row_of(each, counts) for each in (view.children if len(found) == 1 else found)],
         parts=_parts(explanation) if picture.is_whole else [],
@@ -144,6 +143,6 @@ def _place(view: NodeScore, part: PartView) -> OnNode:
         score="" if view.score is None else format_score(view.score),
         is_there=view.current,
         chosen=view.chosen,
-        against=tuple(plainly(cause(reason, part.id)) for reason in reasons),
+        against=tuple(cause(reason, part.id) for reason in reasons),
         made_of=tuple(contribution(row.source, row.constraint, format_score(row.amount)) for row in view.contributions),
     )

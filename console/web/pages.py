@@ -14,7 +14,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from cib.values.scalars import readable_interval
 from console.actions.orders import Order
-from console.answers.wording import begun, plainly
+from console.answers.wording import begun
 from manage.ground.durations import in_words
 
 _TYPES = {"css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
@@ -115,7 +115,6 @@ _TEMPLATES.filters |= {
     "day": _day,
     "since": _since,
     "begun": begun,
-    "plainly": plainly,
     "domain": _shared_domain,
     "iso": _for_machines,
     "path": _name_in_path,
