@@ -1,8 +1,9 @@
-"""The crm shell and the command line tools: what reads arguments and prints. The work is `manage`'s and `host`'s.
+"""The crm shell and the command-line tools. They parse arguments and print; `manage` and `host` do the work.
 
-caller          what a command has from whoever calls it: arguments, environment, streams, preferences
-tools           one module for each command line tool
-warm            processes that have the tools in memory
-help            the pages of `crm help` that no table of commands gives
-levels, shell   the commands of `crm`; its prompt and completion
+- `crmsh.caller`: a command's arguments, environment, standard streams and preferences.
+- `tools`: one module for each command-line tool.
+- `warm`: pre-forked processes that keep the tools loaded.
+- `help`: the texts and the search of `crm help`.
+- `levels`: the commands of `crm`.
+- `shell`: the entry point, prompt and completion of `crm`.
 """

@@ -1,5 +1,5 @@
-"""What a command has from whoever calls it: arguments, environment, standard streams, preferences.
+"""The context of a command invocation: arguments, environment, standard streams and preferences.
 
-Tools, levels and the prompt stand on it. The library below knows nothing of it, so that a program that is no command
-can use the library: what it has to know is given to it, and what it has to tell are values.
+The tools and the shell use this package. The library (`manage`, `host`) does not, so that programs without a command
+line can use the library too.
 """

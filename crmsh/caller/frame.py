@@ -1,7 +1,7 @@
-"""The frame around every tool: the options that all have, how a run ends, how errors are told, where output goes.
+"""Common code of the command-line tools: standard options, output, error reporting and exit codes.
 
-Agents call some of these tools inside monitors, so this imports only what reading a command line needs. The module of
-XML output is loaded when XML is asked for.
+Agents call some tools in their monitor actions, so this module imports as little as possible. XML output is loaded only
+when it is requested.
 """
 
 from __future__ import annotations
@@ -36,9 +36,9 @@ from manage.ground.options import (
 )
 
 INTERRUPTED = 130
-"""128 and the number of SIGINT."""
+"""Exit code after Ctrl-C: 128 + SIGINT."""
 _FULL = (EDQUOT, EFBIG, EIO, ENOSPC)
-"""What a write says where the answer does not fit, or the disk is broken."""
+"""Error numbers of a write to a full or faulty disk."""
 _GENERAL = "General"
 COMMON = (
     Option("output-as", ("--output-as",), "", REQUIRED, "FORMAT", section=_GENERAL),
@@ -48,11 +48,11 @@ COMMON = (
     Option("version", ("-$", "--version"), "print the version", section=_GENERAL),
     Option("help", ("-?", "--help", "--help-all"), "this text", section=_GENERAL),
 )  # fmt: skip
-"""Options of every tool; a tool's own option of the same key is used in place of one of these."""
+"""Options that every tool accepts. A tool overrides one by defining an option with the same key."""
 
 
 class Tool:
-    """A tool: its name, what it is for, its options, and the formats of its answers (the first is the default)."""
+    """The description of a command-line tool: name, summary, options and output formats (the first is the default)."""
 
     __slots__ = ("about", "formats", "is_private", "name", "notes", "options", "refused", "summary", "usage", "words")
 
@@ -74,15 +74,15 @@ class Tool:
         self.name, self.summary, self.usage, self.formats = name, summary, usage, formats
         self.options = (*options, *(_common(option, formats) for option in COMMON if option.key not in own))
         self.words = words
-        """Whether it takes words that are no options, be it to pass over them."""
+        """Whether the tool accepts positional arguments, even if it ignores them."""
         self.refused = refused or {}
-        """Options of the classic tool that this one does not have, with the sentence that says what to do."""
+        """Unsupported options of the original tool, each with advice on what to use instead."""
         self.notes = notes
-        """What the help says after the options."""
+        """Text that `--help` prints after the options."""
         self.about = about
-        """What `--version` says after the version."""
+        """Returns the text that `--version` prints after the version."""
         self.is_private = is_private
-        """Whether its answers may hold passwords: a new file that `--output-to` names is for its owner only."""
+        """Whether the output may contain passwords. If so, only the owner can read a new `--output-to` file."""
 
 
 def _common(option: Option, formats: tuple[str, ...]) -> Option:
@@ -94,7 +94,7 @@ def _common(option: Option, formats: tuple[str, ...]) -> Option:
 
 
 class ToolCall:
-    """One run of a tool: what was given, and the envelope that an answer in XML goes into."""
+    """One invocation of a tool, with its parsed arguments and its text or XML output."""
 
     __slots__ = ("_root", "arguments", "errors", "form", "given", "tool", "whole")
 
@@ -102,59 +102,62 @@ class ToolCall:
         self.tool, self.arguments, self.given = tool, arguments, given
         self.form = given.get("output-as", tool.formats[0])
         self.errors: list[str] = []
-        """Lines for the answer's list of errors, although the call did not fail."""
+        """Warnings to include in the error list of the XML output."""
         self._root: XmlTag | None = None
         self.whole = False
-        """Set by a tool that has written its XML with envelope and status itself."""
+        """Set by a tool that has written the complete XML document itself, including the status."""
 
     @property
     def as_xml(self) -> bool:
-        """True where the answer is to be XML."""
+        """Whether XML output was requested."""
         return self.form == "xml"
 
     @property
     def request(self) -> str:
-        """The command line, as the envelope shows it: words with blanks in quotes."""
+        """The command line as shown in XML output. Arguments that contain spaces are quoted."""
         return " ".join([self.tool.name, *(_quoted(word) for word in self.arguments)])
 
     @property
     def root(self) -> XmlTag:
-        """The envelope."""
+        """The root element of the XML output, created on first use."""
         if self._root is None:
             self._root = envelope(self.request)
         return self._root
 
     def write(self, text: str) -> None:
-        """Text that is the answer as it is: in XML it becomes an element `output`."""
+        """Write text verbatim. In XML output it becomes an `output` element."""
         if not self.as_xml:
             sys.stdout.write(text)
         elif text:
             self.root.add("output").raw = text
 
     def say(self, text: str) -> None:
-        """A sentence for people: in XML only the status says that all went well."""
+        """Print a human-readable message, unless the output format is XML."""
         if not self.as_xml:
             sys.stdout.write(text)
 
     def inform(self, text: str) -> None:
-        """The same of what was done, which `--quiet` leaves out."""
+        """Print a progress message, unless `--quiet` is given or the output format is XML."""
         if not self.given.has("quiet"):
             self.say(text)
 
     def warn(self, sentence: str) -> None:
-        """Something is wrong, and the tool goes on: on standard error, in XML among the answer's errors."""
+        """Report a warning on standard error, or in the error list of the XML output."""
         if self.as_xml:
             self.errors.append(sentence)
         else:
             sys.stderr.write(f"{sentence}\n")
 
     def pass_over(self, words: list[str]) -> None:
-        """Pacemaker's tool says nothing of words that are no options; here they may have been meant as a value."""
+        """Warn about ignored positional arguments.
+
+        Pacemaker ignores them silently, but the user may have meant them as option values.
+        """
         if words and not self.given.has("quiet"):
             self.warn(f"{self.tool.name}: warning: passed over, since it belongs to no option: {' '.join(words)}")
 
     def fail(self, rc: int, lines: tuple[str, ...]) -> int:
-        """Tell an error: on standard error, in XML in the answer. Returns the exit code."""
+        """Report an error on standard error or in the XML output, and return the exit code."""
         if not self.as_xml:
             sys.stderr.write("".join(f"{line}\n" for line in lines))
             return rc
@@ -171,12 +174,15 @@ def _quoted(word: str) -> str:
 
 
 def run(tool: Tool, argv: list[str] | None, body: Callable[[ToolCall], int]) -> int:
-    """Run a tool: `body` answers and returns the exit code, or raises UsageError, Failure, CibError or ClientError."""
+    """Parse the arguments, run a tool and return its exit code.
+
+    `body` writes the output and returns the exit code, or raises UsageError, Failure, CibError or ClientError.
+    """
     arguments = sys.argv[1:] if argv is None else argv
     for name in ("stdout", "stderr"):
         if getattr(sys, name) is None:
-            # Whoever called closed it: what is written there is for nobody.
-            setattr(sys, name, open("/dev/null", "w", encoding="utf-8"))  # noqa: SIM115 - as long as the process
+            # The caller closed this stream, so discard the output.
+            setattr(sys, name, open("/dev/null", "w", encoding="utf-8"))  # noqa: SIM115 - stays open until exit
     try:
         given = parse(tool.options, arguments)
     except UsageError as error:
@@ -221,34 +227,33 @@ def _version(call: ToolCall) -> str:
 
 
 is_shared = False
-"""Whether this process carries out the calls of others (`crmsh.warm`)."""
+"""Whether this is a pre-forked process that runs a tool on behalf of a launcher (`crmsh.warm`)."""
 
 
 class OwnProcessNeeded(BaseException):
-    """Nothing was done yet; the call is to be carried out by a process that belongs to the caller's terminal."""
+    """Raised, before any side effect, when a tool must run in a process attached to the caller's terminal."""
 
 
 def need_own_process() -> None:
-    """To be called by what works with a terminal, before it does anything."""
+    """Raise OwnProcessNeeded in a pre-forked process. Code that uses the terminal must call this first."""
     if is_shared:
         raise OwnProcessNeeded
 
 
 def standard_input() -> bytes:
-    """All of it. Only a terminal's own processes take turns in reading from it."""
+    """Read all of standard input. Reading a terminal requires a process that is attached to that terminal."""
     if sys.stdin.isatty():
         need_own_process()
     return sys.stdin.buffer.read()
 
 
 def leave(code: int) -> NoReturn:
-    """End this process with an exit code. Python's own way takes 2 ms to give back one by one what the system takes
-    back at once."""
+    """Flush the output and exit immediately, which saves the 2 ms of Python's normal shutdown."""
     try:
         sys.stdout.flush()
         sys.stderr.flush()
     except (AttributeError, OSError, ValueError):
-        # A stream is closed or broken; Python has its own words for that.
+        # A stream is closed or broken. Let Python's normal shutdown report it.
         sys.exit(code)
     _exit(code)
 
@@ -295,13 +300,13 @@ def _carried_out(call: ToolCall, body: Callable[[ToolCall], int]) -> int:
 
 
 def stray_words(words: list[str]) -> UsageError:
-    """The error for words that are no options and mean nothing."""
+    """Return the usage error for unexpected positional arguments."""
     listed = "\n".join(f"[{place} of {len(words)}] {word}" for place, word in enumerate(words, 1))
     return UsageError(f"non-option ARGV-elements:\n{listed}")
 
 
 def _write_no_more(code: int) -> int:
-    """Nobody can have our output: nothing more is said about it, not even at the interpreter's end."""
+    """Redirect a broken standard output to /dev/null, so that the flush at exit does not fail, and return `code`."""
     nowhere = os.open(os.devnull, os.O_WRONLY)
     os.dup2(nowhere, sys.stdout.fileno())
     os.close(nowhere)

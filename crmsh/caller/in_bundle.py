@@ -1,7 +1,7 @@
-"""What a tool does when a host's executor runs it for the inside of a bundle's container.
+"""Restrictions for a tool that the host's executor runs on behalf of a bundle container.
 
-It runs as root on the host. So it takes only the options that are named here, none of which touches a file or runs an
-agent. What it may read and change in the cluster is not decided here, but by the controller, as for remote machines.
+The tool runs as root on the host, so it accepts only the options listed here. None of them accesses a file or runs an
+agent. The controller limits what the tool may read and change in the cluster, as it does for remote nodes.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _OF_NODES = ("nodes", "status", "reboot", "forever")
 
 
 def confine(tool: str, options: tuple[Option, ...], given: Parsed, node: str) -> None:
-    """Let `node` be the one that is meant where none is named. Raises Failure for an option that is not named."""
+    """Make `node` the default node of the call, and raise Failure for an option that is not allowed in a bundle."""
     allowed = {*_EVERYWHERE.split(), *PERMITTED.get(tool, "").split()}
     for option in options:
         if given.has(option.key) and allowed.isdisjoint(option.names):

@@ -1,4 +1,4 @@
-"""How shell and tools tell people what is no answer: `INFO: …`, coloured and broken into lines on a terminal."""
+"""Print INFO, WARNING and ERROR messages, with colour and line wrapping on a terminal."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ _COLOURS = {"ERROR": "31;1", "WARNING": "33;1", "INFO": "32;1"}
 
 
 def has_colours(stream: TextIO, display: str = "") -> bool:
-    """Whether what is written there is coloured. `display`: see `ShellSession`."""
+    """Return whether output to `stream` should be coloured. For `display`, see `ShellSession`."""
     if display in ("plain", "uppercase") or (os.environ.get("NO_COLOR") and display != "color-always"):
         return False
     return display == "color-always" or (stream.isatty() and os.environ.get("TERM") != "dumb")
 
 
 def write_message(stream: TextIO, level: str, text: str, line_number: int = 0, display: str = "") -> None:
-    """Write a message with its level; `line_number` (0: none) is that of the line that it is about."""
+    """Write a message, prefixed with its level and, unless `line_number` is 0, the input line that it refers to."""
     number = f"{line_number}: " if line_number else ""
     if stream.isatty():
         text = wrapped(f"{level}: {number}{text}").removeprefix(f"{level}: {number}")

@@ -1,4 +1,4 @@
-"""The CIB that a command works on: what its environment names."""
+"""Select the CIB that a command works on (live, file or shadow) from the environment."""
 
 from __future__ import annotations
 
@@ -14,24 +14,23 @@ from manage.ground.failure import Failure
 
 
 def acting_user() -> str:
-    """The user for whom the tools are told to work (CIB_user); the cluster believes that of root and hacluster only."""
+    """Return the user named by CIB_user. The cluster honours this variable only for root and hacluster."""
     return os.environ.get("CIB_user", "")  # noqa: SIM112
 
 
 def is_live() -> bool:
-    """Whether the environment names neither a file nor a shadow copy; see `open_backend`."""
+    """Return whether the environment selects the live CIB rather than a file or a shadow CIB."""
     return not os.environ.get("CIB_file") and not os.environ.get("CIB_shadow")  # noqa: SIM112
 
 
 def open_backend(
     shadow: str = "", environ: dict[str, str] | None = None, timeout_s: float = 0, user: str | None = None
 ) -> Backend:
-    """The CIB that the environment or `shadow` names; the live one where neither does.
+    """Open the CIB selected by `shadow` or the environment, by default the live CIB.
 
-    `shadow` "live" is the one that copies are made of: that of CIB_file, else the cluster's.
-
-    `timeout_s` limits the wait for each answer of the cluster (0: the client's own limit). `user`: whose access lists
-    hold; None: see `acting_user`.
+    The shadow name "live" selects the source of shadow CIBs: CIB_file if set, otherwise the cluster. `timeout_s` limits
+    the wait for each reply (0 uses the client's default). `user` is the user whose ACLs apply, by default
+    `acting_user`.
     """
     env = dict(os.environ) if environ is None else environ
     if shadow and shadow != "live":
@@ -44,9 +43,9 @@ def open_backend(
 
 
 def refuse_beside_the_node(backend: Backend, what: str) -> None:
-    """For what acts on machines: raise Failure where the commands work on a copy, and the cluster is there to be hit.
+    """Raise Failure if a command that affects real machines is used with a shadow CIB or a CIB file.
 
-    A file on a machine where no node runs is all that there is, and no trial.
+    A CIB file is allowed if the cluster is not running on this machine, because it is then not a trial copy.
     """
     if backend.live:
         return
@@ -58,7 +57,10 @@ def refuse_beside_the_node(backend: Backend, what: str) -> None:
 
 
 def _node_runs() -> bool:
-    """Its socket may be left of the last run; who may not use it has to take it for alive."""
+    """Return whether the cluster is running on this machine.
+
+    The socket may be stale, so try to connect. If access is denied, assume that the cluster is running.
+    """
     try:
         BlockingConnection(NodeDirectories.from_environment().heartbeat_socket).close()
     except DaemonUnreachable as error:
@@ -67,12 +69,12 @@ def _node_runs() -> bool:
 
 
 def live_backend(timeout_s: float = 0, user: str | None = None) -> LiveBackend:
-    """The cluster of this node. Arguments: see `open_backend`."""
+    """Open the live CIB. For the arguments, see `open_backend`."""
     return LiveBackend(timeout_s, acting_user() if user is None else user, _tell)
 
 
 def file_backend(path: str, name: str = "", user: str | None = None) -> FileBackend:
-    """The document in a file; `-` is standard input. `user`: see `open_backend`."""
+    """Open a CIB file, or standard input for `-`. For `user`, see `open_backend`."""
     kind = _StandardStreams if path == "-" else FileBackend
     return kind(path, name, acting_user() if user is None else user)
 
@@ -82,18 +84,18 @@ def _tell(sentence: str) -> None:
 
 
 class _StandardStreams(FileBackend):
-    """The document on standard input; a changed one goes to standard output."""
+    """A backend that reads the CIB from standard input and writes the changed CIB to standard output."""
 
     _data: bytes | None = None
 
     def content(self) -> bytes:
-        """There is only one reading of it, and what is written counts from then on."""
+        """Return the last document written, or else standard input, which is read only once."""
         if self._data is None:
             self._data = sys.stdin.buffer.read()
         return self._data
 
     def write(self, data: bytes) -> None:
-        """Answer with the document."""
+        """Write the document to standard output."""
         self._data = data
         sys.stdout.buffer.write(data)
         sys.stdout.buffer.flush()

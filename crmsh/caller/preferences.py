@@ -1,7 +1,7 @@
-"""What a person prefers about the shell: which options there are, and the files that keep them.
+"""The user's shell preferences and the `crm.conf` files that store them.
 
-`crm.conf` is read at every start of `crm`, so that this imports next to nothing. crmsh reads and writes the same file;
-what it has there besides is kept.
+The files are read at every start of `crm`, so this module imports very little. crmsh uses the same files, and its other
+entries are preserved.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ COLOURS = ("normal", "black", "red", "green", "yellow", "blue", "magenta", "cyan
 
 
 class Preference(msgspec.Struct, eq=False):
-    """An option: where it stands in crm.conf, its default, and what it may be (empty: any text)."""
+    """A shell preference: its key in crm.conf, its default, and its allowed values (empty allows any text)."""
 
     key: str
-    """`section.name`."""
+    """The key in crm.conf, in the form `section.name`."""
     default: str
     values: tuple[str, ...]
     summary: str
@@ -72,11 +72,11 @@ PREFERENCES = {
     ),
     "add-quotes": Preference("core.add_quotes", "yes", _BOOLEAN, "keep arguments with blanks together"),
 }
-"""By the name that `crm options` has for them."""
+"""All preferences, keyed by their names in `crm options`."""
 
 
 def name_of(text: str) -> str:
-    """The option that is meant by `sort-elements`, `sort_elements` or `core.sort_elements`; empty: none."""
+    """Return the canonical name for a spelling such as `sort_elements` or `core.sort_elements`, or "" if unknown."""
     if text in PREFERENCES:
         return text
     plain = text.replace("_", "-")
@@ -85,7 +85,7 @@ def name_of(text: str) -> str:
 
 
 def checked(name: str, value: str) -> str:
-    """The value in the form that is kept. Raises ValueError that says what is expected."""
+    """Return the normalised value of a preference. Raise ValueError if the value is invalid."""
     values = PREFERENCES[name].values
     if values == _BOOLEAN:
         if value.lower() not in (*_YES, *_NO):
@@ -101,12 +101,12 @@ def checked(name: str, value: str) -> str:
 
 
 def directory() -> str:
-    """Where a person's files for the shell are."""
+    """Return the directory of the user's shell configuration."""
     return os.path.join(os.environ.get("XDG_CONFIG_HOME") or os.path.expanduser("~/.config"), "crm")
 
 
 def _entries(lines: list[str]) -> Iterator[tuple[int, str, str]]:
-    """Number, `section.name` and value of each line that has one."""
+    """Yield the line index, `section.name` and value of each setting."""
     section = ""
     for number, line in enumerate(lines):
         text = line.strip()
@@ -126,7 +126,10 @@ def _lines(path: str) -> list[str]:
 
 
 def distrusted(path: str) -> str:
-    """Why a file that names programs is not used: others can change it. Empty where it may be."""
+    """Return a warning if other users can modify the file, otherwise "".
+
+    Such a file is ignored because it names programs to run.
+    """
     place = open_to_others(path)
     if not place:
         return ""
@@ -134,7 +137,7 @@ def distrusted(path: str) -> str:
 
 
 def load() -> tuple[dict[str, str], list[str]]:
-    """What the system's file and the person's say, by option; and sentences about what makes no sense in them."""
+    """Return the preferences from the system and user files, and warnings about invalid entries."""
     found: dict[str, str] = {}
     problems: list[str] = []
     for path in (SYSTEM_FILE, os.path.join(directory(), "crm.conf")):
@@ -154,9 +157,9 @@ def load() -> tuple[dict[str, str], list[str]]:
 
 
 def keep(changes: dict[str, str | None]) -> None:
-    """Write options into the person's file, or remove them (None). Everything else in it stays.
+    """Save preferences in the user's file, preserving its other content.
 
-    Raises OSError, Failure.
+    A value of None removes the preference. Raise OSError or Failure on error.
     """
     path = os.path.join(directory(), "crm.conf")
     lines = _lines(path)
@@ -179,9 +182,9 @@ def keep(changes: dict[str, str | None]) -> None:
 
 
 EDIT_PREFIX = "edit-"
-"""How the directory of a text that is being edited begins."""
+"""Name prefix of the temporary directories for files opened in an editor."""
 
 
 def place_of_edits() -> str:
-    """Where texts are while they are edited, unless they can't be there."""
+    """Return the preferred parent directory for files opened in an editor."""
     return os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "crm")

@@ -1,4 +1,4 @@
-"""Where a user's shadow copies are: the same for all tools, and a place where he can write."""
+"""Locate a user's shadow CIB files. All tools use the same directory, which the user can write to."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from ipc.modes import make_directory
 VARIABLE = "CIB_shadow_dir"
 IN_STATE, IN_HOME = "shadow", ".cib"
 PACEMAKERS = Path("/var/lib/pacemaker/cib")
-"""Where Pacemaker has them, and where crmsh looks for them."""
+"""Pacemaker's shadow directory, which crmsh also uses."""
 _BEGINNING = "shadow."
 
 
 def shadow_directory(environ: dict[str, str] | None = None) -> Path:
-    """What CIB_shadow_dir names; else, for root and whoever may write there, Pacemaker's place, or that of a node whose
-    state is elsewhere.
+    """Return the directory of the user's shadow CIBs.
 
-    All others have theirs at home. Pacemaker's tools and crmsh look there, too.
+    CIB_shadow_dir takes precedence. Root and users with write access use Pacemaker's directory, or a subdirectory of a
+    non-default state directory. Other users use ~/.cib, as with Pacemaker's tools and crmsh.
     """
     env = dict(os.environ) if environ is None else environ
     if named := env.get(VARIABLE):
@@ -34,7 +34,7 @@ def shadow_directory(environ: dict[str, str] | None = None) -> Path:
 
 
 def shadow_path(name: str) -> Path:
-    """The file of a shadow copy; one that an earlier version made stays where it is."""
+    """Return the path of a shadow CIB. A file created by an earlier release is used in its old location."""
     path = shadow_directory() / f"{_BEGINNING}{name}"
     if path.parent == PACEMAKERS and not os.path.exists(path) and os.path.exists(earlier := _earlier() / path.name):
         return earlier
@@ -42,7 +42,7 @@ def shadow_path(name: str) -> Path:
 
 
 def shadow_names() -> list[str]:
-    """The copies that this user has, sorted."""
+    """Return the sorted names of the user's shadow CIBs."""
     chosen = shadow_directory()
     places = (chosen, _earlier()) if chosen == PACEMAKERS else (chosen,)
     found = (path for place in places if os.path.isdir(place) for path in place.glob(f"{_BEGINNING}*"))
@@ -50,7 +50,7 @@ def shadow_names() -> list[str]:
 
 
 def make_shadow_directory() -> None:
-    """Make the directory of this user's copies. Raises OSError."""
+    """Create the user's shadow directory. Raise OSError on failure."""
     directory = shadow_directory()
     if directory == PACEMAKERS:
         make_directory(directory.parent, 0o755)
@@ -59,12 +59,12 @@ def make_shadow_directory() -> None:
 
 
 def _earlier() -> Path:
-    """Where the first release had those of root."""
+    """Return the directory in which the first release stored root's shadow CIBs."""
     return NodeDirectories.from_environment({}).state / IN_STATE
 
 
 def _may_write(directory: Path) -> bool:
-    """Whether this user can put files there, or make it."""
+    """Return whether the user can write to the directory or create it."""
     for existing in (directory, *directory.parents):
         try:
             existing.stat()

@@ -1,4 +1,4 @@
-"""Breaking long lines between words, where a terminal would break them inside of one."""
+"""Wrap long lines at word boundaries to fit the terminal."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ else:
 _QUOTED = re.compile(r"(?<!\w)'[^']+'(?!\w)")
 _HELD = "\0"
 _LABEL = re.compile(r"[A-Z]\w*: ")
-"""What a line of its own begins with, such as `Usage: `."""
+"""Matches a label that starts a new line, such as `Usage: `."""
 _COLUMN = re.compile(r"\S {2,}(?=\S)")
 
 
 def wrapped(text: str, columns: int = 0) -> str:
-    """The text in lines that fit (0 columns: the terminal's). What is quoted stays whole, to be copied as a command."""
+    """Wrap text to `columns` (0: the terminal width). Quoted commands stay on one line so that they can be copied."""
     columns = columns or shutil.get_terminal_size().columns
     return "\n".join(_fill(line, columns, 0) for line in text.split("\n"))
 
 
 def fitted(page: str, columns: int = 0) -> str:
-    """A page of help in lines that fit: paragraphs are filled anew, rows of a table go on below their last column."""
+    """Reflow a help page to fit the terminal. Table rows wrap within their last column."""
     columns = columns or shutil.get_terminal_size().columns
     lines = page.split("\n")
     if all(len(line) <= columns for line in lines):
@@ -41,13 +41,13 @@ def fitted(page: str, columns: int = 0) -> str:
     filled = []
     for line in whole:
         column = _last_column(line, columns) if line.startswith(" ") else 0
-        # Examples, and what is indented and no table, are lines to be copied.
+        # Do not wrap examples and other indented lines: users copy them.
         filled.append(line if line.startswith((" ", "Example: ")) and not column else _fill(line, columns, column))
     return "\n".join(filled)
 
 
 def _last_column(line: str, columns: int) -> int:
-    """Where the last column of a table's row begins; 0 where there is none."""
+    """Return the offset of the last column of a table row, or 0 if the line has no columns."""
     return max((found.end() for found in _COLUMN.finditer(line) if found.end() < columns // 2), default=0)
 
 

@@ -1,1 +1,1 @@
-"""What `crm help` and the manual pages have to read besides the tables of commands; `texts` says how it is kept."""
+"""Help texts, the installed manual and the search used by `crm help`. `texts` describes the file layout."""

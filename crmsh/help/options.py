@@ -1,4 +1,4 @@
-"""What `help` says of an option: of the cluster, of resources and of operations, from the cluster's own list."""
+"""Help pages for cluster properties, meta attributes and operation attributes, generated from the catalogue."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ _PLACES = (
 
 
 def option_names() -> list[str]:
-    """All that have a page."""
+    """Return the names of all options that have a help page."""
     names = (name for _, settings, _ in _PLACES for each in settings if not each.private for name in each.names)
     return list(dict.fromkeys(names))
 
 
 def option_page(name: str) -> str:
-    """What an option does, what it can be, and how it is set; empty where there is none of that name."""
+    """Return the help page of an option, or "" if there is no such option."""
     found = [
         _about(setting, name, what, ways)
         for what, settings, ways in _PLACES

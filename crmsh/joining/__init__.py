@@ -1,1 +1,1 @@
-"""Only a name that was released; joining is done in `host.joining`."""
+"""Compatibility package for a released import path. The implementation is in `host.joining`."""

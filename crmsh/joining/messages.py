@@ -1,4 +1,4 @@
-"""`host.joining.messages`, by the name under which it was released."""
+"""Re-export `host.joining.messages` under its released name."""
 
 from host.joining.messages import (
     FILES_BYTES_MAX,

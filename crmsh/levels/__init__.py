@@ -1,1 +1,1 @@
-"""The levels of the shell and their commands; a level's module is imported when it is first entered."""
+"""The shell's levels (command groups) and their commands. Each level is imported on first use."""

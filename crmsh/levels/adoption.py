@@ -1,4 +1,4 @@
-"""`crm cluster adopt`: from Corosync and Pacemaker, or Heartbeat, to this cluster, node by node, and back."""
+"""`crm cluster adopt`: migrate one node at a time from Pacemaker or Heartbeat, or roll the migration back."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ what is different from then on:
 
 @with_answers
 def adopt(session: ShellSession, arguments: list[str]) -> None:
-    """Take this machine over from Pacemaker while its services run, or give it back."""
+    """Migrate this node to Pacekeeper without stopping its resources, or roll back with `--back`."""
     refuse_file(session)
     unknown = [word for word in arguments if word not in (BACK, KEEP)]
     if unknown:
@@ -80,7 +80,10 @@ def adopt(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _bring_tickets(session: ShellSession, left: Document) -> None:
-    """As soon as this node has the cluster's CIB. Raises CommandError, which says what to do by hand."""
+    """Wait for the cluster's CIB, then copy Pacemaker's ticket states into it.
+
+    On timeout, raise CommandError with the commands to run manually.
+    """
     until, why = time.monotonic() + _JOINS_S_MAX, "this node has not joined the others"
     while handed_tickets.marks(left):
         try:
@@ -99,7 +102,10 @@ def _bring_tickets(session: ShellSession, left: Document) -> None:
 
 
 def _wait_for_configuration(session: ShellSession) -> None:
-    """The next node must find this one in Corosync's group, or it brings a configuration of its own."""
+    """Wait until this node has a DC.
+
+    The next node must find this one in the Corosync process group, or it imports its own configuration.
+    """
     until = time.monotonic() + _JOINS_S_MAX
     while not session.backend.client().state().dc:
         if time.monotonic() > until:
@@ -112,7 +118,7 @@ def _here() -> str:
 
 
 def _tell_what_changes(session: ShellSession, theirs: Theirs) -> None:
-    """What is taken over, and what is not. Raises CommandError where the configuration has an error."""
+    """Print which parts of the configuration will be migrated. Raise CommandError if it violates the schema."""
     document = our_cib(theirs.document)
     reports = verify_cib(document)
     errors = tuple(f"  {each.sentence()}" for each in reports if each.code.startswith("schema."))
@@ -155,13 +161,14 @@ def _give_back(session: ShellSession) -> None:
     has_person(session)
     if not session.confirm(f"Let this machine go back to {theirs}? Its services run on"):
         raise CommandError("nothing was done: say yes, or use -y")
-    # Forced: on a shared ring the last nodes to go have quorum, but are no majority.
+    # Force the write: on a shared Corosync ring, the last Pacekeeper nodes have quorum but are not a majority.
     set_property(session.backend, "maintenance-mode", "true", force=keeps_corosync)
     if keeps_corosync:
         me = Member(status.node, status.generation)
         session.backend.apply(own_marks.marking(Document.from_bytes(session.backend.read()), [me]), force=True)
     wait_until_idle(session)
-    _refuse_going_back(session, "it is in maintenance mode, and runs on")  # who is a member behind the mark has it
+    # Check again: every node that is still a member after the mark was written has received it.
+    _refuse_going_back(session, "it is in maintenance mode, and runs on")
     ours = Document.from_bytes(session.backend.read())
     if requests := handed_tickets.merging(handed_tickets.marking(handed_tickets.marks(ours))):
         session.backend.apply(requests)
@@ -173,7 +180,7 @@ def _give_back(session: ShellSession) -> None:
 
 
 def _refuse_going_back(session: ShellSession, outcome: str) -> Status:
-    """Returns how this node stands. Raises CommandError where anything speaks against it."""
+    """Return this node's status, or raise CommandError if a rollback is not safe."""
     ours = Document.from_bytes(session.backend.read())
     status = told(lambda: ask_status(NodeDirectories.from_environment()))
     against = told(lambda: list(from_pacemaker.against_going_back(ours, status, NodeDirectories.from_environment())))

@@ -1,4 +1,4 @@
-"""Agents by hand: letting them check parameters, running one of their actions, trying a resource out on nodes."""
+"""Commands that run agents directly: validate parameters, run one action, or test a resource on nodes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from manage.status.activity import active_nodes
 _CHECK_MS = 20_000
 _NOT_RUNNING = 7
 _TRIALS = (("--force-check", _NOT_RUNNING), ("--force-start", 0), ("--force-check", 0), ("--force-stop", 0))
-"""What a resource has to do on a node to count as working there, with the exit codes that are right."""
+"""The steps of a resource test, each with its expected exit code."""
 TRIAL_S = 600
 
 
@@ -29,7 +29,7 @@ def _tell(session: ShellSession, action: str, operation: Operation, ran: Answere
 
 
 def validate_agent(session: ShellSession, arguments: list[str]) -> None:
-    """Let an agent check parameters that no resource has yet."""
+    """Run an agent's validate-all action on the parameters given on the command line."""
     try:
         agent = find_agent(arguments[0])
     except ValueError as error:
@@ -41,7 +41,7 @@ def validate_agent(session: ShellSession, arguments: list[str]) -> None:
 
 
 def examine_agent(session: ShellSession, arguments: list[str]) -> None:
-    """Let an agent do everything that the cluster may ask of it, and tell where it answers as it must not."""
+    """Run the OCF conformance checks on an agent and report each result."""
     file = arguments[0] if "/" in arguments[0] else ""
     if file and not os.path.isfile(file):
         raise CommandError(f"there is no file {file}")
@@ -65,13 +65,13 @@ def examine_agent(session: ShellSession, arguments: list[str]) -> None:
 
 
 def validate_resource(session: ShellSession, arguments: list[str]) -> None:
-    """Let the agent of a resource check its parameters, as the working copy has them."""
+    """Run validate-all on a resource, with the parameters in the working copy."""
     operation = operation_of(session.copy.text.encode(), arguments[0], "validate-all", os.uname().nodename)
     _tell(session, "validate", operation, ask_agent(operation))
 
 
 def act(session: ShellSession, arguments: list[str]) -> None:
-    """Run an action of a resource's agent on this node while the cluster keeps its hands off."""
+    """Run an agent action on this node for a resource that is in maintenance mode or unmanaged."""
     name, action = arguments
     data = session.backend.read()
     if not _is_left_alone(data, name) and not session.force:
@@ -88,7 +88,7 @@ def _is_left_alone(data: bytes, name: str) -> bool:
 
 
 def try_resources(session: ShellSession, arguments: list[str]) -> None:
-    """Start, watch and stop resources on nodes, past the cluster, which must not have them running."""
+    """Start, monitor and stop resources on the given nodes, bypassing the cluster. The resources must be stopped."""
     known = session.copy.names("primitive", "group", "clone", "master", "bundle")
     names = [word for word in arguments if word in known]
     nodes = [word for word in arguments if word not in known] or [os.uname().nodename]

@@ -1,4 +1,4 @@
-"""The alert level: trying out who is told of what happens in the cluster."""
+"""The `alert` level, which tests alert agents."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from manage.ground.errors import did_you_mean
 
 
 def test(session: ShellSession, arguments: list[str]) -> None:
-    """Run an alert here with an event that did not happen, once for each recipient."""
+    """Run an alert agent on this node with a sample event, once for each recipient."""
     known = alerts(session.backend.parsed())
     chosen = [alert for alert in known if alert.id == arguments[0]]
     if not chosen:
@@ -37,7 +37,7 @@ def test(session: ShellSession, arguments: list[str]) -> None:
 def _why_not(alert: AlertTarget, kind: Kind) -> str:
     if kind in OWN_KINDS:
         return f"that takes the meta attribute {OWN_KINDS[kind]}=true"
-    if alert.kinds.issubset(OWN_KINDS):  # a select always leaves it one of Pacemaker's
+    if alert.kinds.issubset(OWN_KINDS):  # a select clause always includes one of Pacemaker's event types
         only = " or ".join(f"{name}=only" for own, name in OWN_KINDS.items() if own in alert.kinds)
         return f"its meta attribute {only} leaves them out"
     return "its select leaves them out"

@@ -1,4 +1,4 @@
-"""The assist level below configure: what takes several changes that are easily got wrong."""
+"""The `assist` level: helpers for configuration changes that take several steps."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from manage.configuration.assisting import make_template, make_weak_bond
 
 
 def template(session: ShellSession, arguments: list[str]) -> None:
-    """Make a template out of primitives."""
+    """Create a resource template from the settings that the primitives share."""
     session.info(f"template created: {make_template(session.copy, arguments)}")
 
 
@@ -21,7 +21,7 @@ def weak_bond(session: ShellSession, arguments: list[str]) -> None:
 
 
 def leave(session: ShellSession) -> None:
-    """Write the changes; below configure they are left to what follows there."""
+    """Commit on leaving the level, unless it was entered from `configure`, which commits later."""
     if all(level.name != "configure" for level in session.path):
         configure.leave(session)
 

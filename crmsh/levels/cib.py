@@ -1,4 +1,4 @@
-"""The cib level: shadow copies of the configuration."""
+"""The `cib` level, which manages shadow CIBs."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from manage.ground.packing import read_file
 
 LIVE, UNNAMED = "live", "tmp"
 ARCHIVES_SHOWN = 10
-"""Earlier versions that are listed when no number is asked for."""
+"""The default number of archived configurations to list."""
 
 
 def _existing(session: ShellSession, name: str) -> Path:
@@ -40,14 +40,17 @@ def _existing(session: ShellSession, name: str) -> Path:
 
 
 def _to_be_lost(session: ShellSession, name: str) -> Path:
-    """The file of a copy that is to be removed or written over."""
+    """Return the path of a shadow CIB that is about to be deleted or overwritten.
+
+    A dry run may do that only to its own temporary copies.
+    """
     if session.dry_run and name not in (*session.own_shadows, *session.own_shadows.values()):
         raise CommandError(f"--dry-run: the shadow CIB '{name}' stays as it is")
     return _existing(session, name)
 
 
 def _active() -> Backend:
-    """What copies are made of and committed to."""
+    """Return the CIB that shadow CIBs are copied from and committed to."""
     return open_backend(LIVE)
 
 
@@ -58,7 +61,7 @@ def _switch(session: ShellSession, name: str) -> None:
 
 
 def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False) -> None:
-    """Let a copy hold a document, and use it. `is_own`: it is for this session alone."""
+    """Write a shadow CIB and switch to it. With `is_own`, it is deleted when the session ends."""
     if not name or name == LIVE or "/" in name:
         raise CommandError(f"'{name}' can't be the name of a shadow CIB: expected one without '/', and not '{LIVE}'")
     try:
@@ -73,7 +76,10 @@ def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False
 
 
 def new(session: ShellSession, arguments: list[str]) -> None:
-    """Make a shadow copy and use it. One without a name ends with the session, unless this is its only command."""
+    """Create a shadow CIB and switch to it.
+
+    An unnamed shadow CIB is deleted when the session ends, unless this is the session's only command.
+    """
     words = [word for word in arguments if word not in ("withstatus", "empty", *FORCE_WORDS)]
     if len(words) > 1:
         raise CommandError(f"new: '{words[1]}' is too much: expected one name, force, empty")
@@ -87,7 +93,7 @@ def new(session: ShellSession, arguments: list[str]) -> None:
 
 
 def use(session: ShellSession, arguments: list[str]) -> None:
-    """Work on a shadow copy, or on the live CIB."""
+    """Switch to a shadow CIB or to the live CIB."""
     name = arguments[0] if arguments else LIVE
     if name != LIVE:
         _existing(session, name)
@@ -96,7 +102,7 @@ def use(session: ShellSession, arguments: list[str]) -> None:
 
 
 def list_names(session: ShellSession, arguments: list[str]) -> None:
-    """The shadow copies."""
+    """List the shadow CIBs."""
     session.out("\n".join(shadow_names()))
 
 
@@ -140,12 +146,15 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _lets_go(session: ShellSession, cib: Element, configuration: Element) -> bool:
-    """Whether what runs by the live `cib`, and is not in the configuration, may be left out. It uses `cib` up."""
+    """Ask for confirmation if `configuration` omits running resources, and return whether to commit.
+
+    This modifies `cib`.
+    """
     if not (names := let_go(cib, configuration)):
         return True
     cib.replace(next(cib.iterfind("configuration")), clone(configuration))
     fate = fate_of(names, Document(cib))
-    # a script went through a shadow copy to have it so
+    # Default to yes: a script that prepared a shadow CIB intends the change.
     agreed = session.confirm(f"{fate.of_all}. Commit?", default=True)
     if agreed and fate.of_those_left:
         session.warning(fate.of_those_left)
@@ -153,20 +162,20 @@ def _lets_go(session: ShellSession, cib: Element, configuration: Element) -> boo
 
 
 def diff(session: ShellSession, arguments: list[str]) -> None:
-    """What differs between the shadow copy in use and the live CIB."""
+    """Show the differences between the current shadow CIB and the live CIB."""
     names = ("live", session.backend.name)
     session.out("\n".join(configuration_differences(_active().read(), session.backend.read(), names)))
 
 
 def divergences(session: ShellSession, arguments: list[str]) -> None:
-    """Configurations of this node that lost when histories met, or that were edited by hand and not taken."""
+    """List this node's conflicting copies: configurations superseded after a partition, and rejected manual edits."""
     try:
         kept = live_backend().client().divergences()
     except (BackendError, ClientError) as error:
         raise CommandError(error.text, error.details, error.rc) from error
     for each in kept:
         when = datetime.fromtimestamp(each.kept_at, UTC).astimezone().strftime("%Y-%m-%d %H:%M:%S")
-        # What somebody edited or broke has no version of its own.
+        # A manually edited or corrupt file has no version.
         version = f"version {'.'.join(map(str, each.version))}, " if any(each.version) else ""
         session.out(f"{each.path}: {version}kept {when}: {each.reason}")
     if not kept:
@@ -176,7 +185,7 @@ def divergences(session: ShellSession, arguments: list[str]) -> None:
 
 
 def archives(session: ShellSession, arguments: list[str]) -> None:
-    """The last versions of the configuration that this node had, newest first."""
+    """List this node's archived configurations, newest first."""
     directory = NodeDirectories.from_environment().cib
     try:
         found = archived(directory)
@@ -196,7 +205,7 @@ def _count(arguments: list[str]) -> int:
 
 
 def import_file(session: ShellSession, arguments: list[str]) -> None:
-    """Make a shadow copy of a document: a scheduler input, or what `archives` or `divergences` list."""
+    """Create a shadow CIB from a file, such as a scheduler input or an archived configuration."""
     source = Path(arguments[0])
     name = arguments[1] if len(arguments) > 1 else source.name.split(".")[0]
     _make(session, name, read_file(str(source)))

@@ -1,4 +1,4 @@
-"""The cibstatus level: change a copy of the cluster's status, and see what the policy engine would make of it."""
+"""The `cibstatus` level: edit a copy of the cluster status and simulate the scheduler's response."""
 
 from __future__ import annotations
 
@@ -35,9 +35,9 @@ from manage.status.activity import active_nodes
 
 EXIT_CODES = ("success", "generic", "args", "unimplemented", "perm", "installed", "configured", "not_running",
               "master", "failed_master")  # fmt: skip
-"""Names of the results of agents, by number from 0 on."""
+"""The names of the OCF exit codes, indexed by code."""
 STATUSES = {"done": None, "timeout": 1, "error": 1, "notsupported": 3}
-"""How an operation ended, and the result that counts then; None: the one that was named."""
+"""The exit code implied by each operation status. None means that the user supplies the code."""
 OPERATIONS = ("probe", "monitor", "start", "stop", "promote", "demote", "notify", "migrate_to", "migrate_from")
 NODE_STATES = ("online", "offline", "unclean")
 TICKET_STATES = ("grant", "revoke", "standby", "activate")
@@ -51,7 +51,7 @@ def _copy(session: ShellSession) -> StatusCopy:
 
 
 def load(session: ShellSession, arguments: list[str]) -> None:
-    """Take the status of a file, a shadow copy or the cluster; changes are dropped."""
+    """Load the status from a file, a shadow CIB or the cluster, discarding any changes."""
     origin = arguments[0]
     session.status = StatusCopy(origin, _place(session, origin).read())
     for warning in session.status.warnings:
@@ -66,7 +66,7 @@ def _place(session: ShellSession, name: str) -> Backend:
 
 
 def save(session: ShellSession, arguments: list[str]) -> None:
-    """Write the status into a file: beside the configuration that is there, or with that of the shell."""
+    """Save the status to a file. An existing file keeps its configuration; a new file gets the working copy's."""
     status = _copy(session)
     name = arguments[0] if arguments else status.origin
     target = _place(session, name)
@@ -82,18 +82,18 @@ def save(session: ShellSession, arguments: list[str]) -> None:
 
 
 def origin(session: ShellSession, arguments: list[str]) -> None:
-    """Where the status was read."""
+    """Print the source from which the status was loaded."""
     session.out(_copy(session).origin)
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """The status as XML, or what was changed in it."""
+    """Print the status as XML, or list the changes made to it."""
     status = _copy(session)
     session.out("\n".join(status.changes) if arguments else to_text(status.status))
 
 
 def quorum(session: ShellSession, arguments: list[str]) -> None:
-    """Say whether there is quorum."""
+    """Set the simulated quorum state."""
     value = arguments[0]
     if not is_true(value) and not is_false(value):
         raise CommandError(f"quorum: '{value}' is neither true nor false")
@@ -101,7 +101,7 @@ def quorum(session: ShellSession, arguments: list[str]) -> None:
 
 
 def node(session: ShellSession, arguments: list[str]) -> None:
-    """Say that a node is there, is gone, or failed."""
+    """Mark a node as online, offline or unclean in the simulated status."""
     name, state = arguments
     action = dict(zip(NODE_STATES, (ONLINE, OFFLINE, FAILING), strict=True)).get(_one_of("node", state, NODE_STATES))
     assert action is not None
@@ -112,7 +112,7 @@ def node(session: ShellSession, arguments: list[str]) -> None:
 
 
 def ticket(session: ShellSession, arguments: list[str]) -> None:
-    """Say that a ticket is granted, revoked, standby or active."""
+    """Set the state of a ticket in the simulated status."""
     name, state = arguments
     actions = dict(zip(TICKET_STATES, (GRANTING, REVOKING, STANDBY, ACTIVATING), strict=True))
     action = actions[_one_of("ticket", state, TICKET_STATES)]
@@ -120,7 +120,7 @@ def ticket(session: ShellSession, arguments: list[str]) -> None:
 
 
 def operation(session: ShellSession, arguments: list[str]) -> None:
-    """Say that an operation had a result."""
+    """Inject an operation result into the simulated status."""
     task, resource, *rest = arguments
     name, colon, seconds = task.partition(":")
     _one_of("op", name, OPERATIONS)
@@ -139,7 +139,7 @@ def operation(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _result(words: list[str], nodes: list[str]) -> tuple[int, str]:
-    """The exit code and the node of an operation, in whatever order they stand."""
+    """Parse the exit code and node of an operation, given in any order."""
     rc, status, node = None, "done", ""
     for word in words:
         if word in EXIT_CODES:
@@ -167,7 +167,7 @@ def _milliseconds(text: str) -> int:
 
 
 def _first_monitor_ms(session: ShellSession, resource: str) -> int:
-    """The interval of the first recurring monitor in the configuration; 0, a probe, where there is none."""
+    """Return the interval of the resource's first recurring monitor, or 0 (a probe) if it has none."""
     element = session.copy.find(resource)
     if element is None:
         return 0
@@ -203,7 +203,7 @@ def run(session: ShellSession, arguments: list[str]) -> None:
 
 
 def simulate(session: ShellSession, arguments: list[str]) -> None:
-    """Show what the cluster would do, each step, and the status after it."""
+    """Show each action that the cluster would take, and the resulting status."""
     _simulate(session, "--simulate", arguments)
 
 
@@ -214,7 +214,7 @@ def _simulate(session: ShellSession, how: str, arguments: list[str]) -> None:
             options.append(f"--show-{word}")
         elif word != "nograph" and word.strip("v"):
             raise CommandError(f"unknown word '{word}': expected scores, utilization, nograph")
-    # In memory: a shell that is killed leaves nothing.
+    # Use an in-memory file, so that nothing is left behind if the shell is killed.
     with open(os.memfd_create("cib.xml"), "wb") as file:
         file.write(_copy(session).document)
         file.flush()

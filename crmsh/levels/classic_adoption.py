@@ -1,4 +1,4 @@
-"""`crm cluster adopt` on a machine where a classic Heartbeat runs."""
+"""`crm cluster adopt` for a node that runs classic Heartbeat."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ what is different from then on:
 
 
 def adopt(session: ShellSession) -> None:
-    """Take this machine over while its services run."""
+    """Migrate this node from Heartbeat without stopping its resources."""
     directories = NodeDirectories.from_environment()
     classic = told(lambda: from_heartbeat.look(directories))
     refuse(from_heartbeat.against(classic))
@@ -51,8 +51,10 @@ def adopt(session: ShellSession) -> None:
 
 
 def _refuse_alone(session: ShellSession, classic: from_heartbeat.Classic) -> None:
-    """Raise CommandError for a node with services that sees no other, unless the others are surely off: one that runs
-    Pacekeeper already would have another configuration."""
+    """Raise CommandError if this node runs resources and cannot reach its peers, unless forced.
+
+    An unreachable peer may already run Pacekeeper with a different configuration.
+    """
     if not classic.runs(here=True) or classic.is_begun or not classic.others or session.force:
         return
     names = ", ".join(classic.others)
@@ -61,7 +63,7 @@ def _refuse_alone(session: ShellSession, classic: from_heartbeat.Classic) -> Non
 
 
 def give_back(session: ShellSession) -> None:
-    """Return this machine to Heartbeat while its services run."""
+    """Roll this node back to Heartbeat without stopping its resources."""
     here = os.uname().nodename
     cib = session.read_cib()
     members = list(session.backend.client().state().members)

@@ -1,4 +1,4 @@
-"""The cluster level: the service of this node."""
+"""The `cluster` level: set up, start, stop and check the cluster."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ _SHOW = f'[ -e "$1" ] || [ -e "${{1%/*}}/" -a ! -x "${{1%/*}}/" ] || exit {_ABSE
 
 
 def _heartbeat(session: ShellSession, *arguments: str) -> None:
-    """Run the messaging layer's own command: the one beside this program, else the one of the path."""
+    """Run the `heartbeat` command, preferring the one installed next to this program over the one in PATH."""
     beside = Path(sys.argv[0]).absolute().with_name("heartbeat")
     program = str(beside) if beside.is_file() else shutil.which("heartbeat")
     command = [program, *arguments] if program else [sys.executable, "-m", "heartbeat.command", *arguments]
@@ -123,7 +123,11 @@ def restart(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None:
-    """Corosync stops last, and only when all these nodes have: what is still stopping elsewhere may need its vote."""
+    """Start, stop or restart nodes together with Corosync.
+
+    Corosync stops only after Pacekeeper has stopped on all these nodes, because a node that is still stopping may need
+    the votes.
+    """
     remotes = cluster_remote_nodes.among(session, nodes) if nodes else []
     members = [node for node in nodes if node not in remotes]
     if remotes:
@@ -139,7 +143,10 @@ def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None
 
 
 def _serialized(name: str, command: Run, only_with: str = "") -> Run:
-    """Keep a command that changes the members' files from overlapping a join. `only_with`: the argument that does."""
+    """Wrap a command that changes the members' files so that it cannot overlap a join.
+
+    If `only_with` is set, the lock is taken only when that argument is present.
+    """
 
     def run(session: ShellSession, arguments: list[str]) -> None:
         with cluster_lock.locked(session, name) if not only_with or only_with in arguments else nullcontext():
@@ -149,7 +156,7 @@ def _serialized(name: str, command: Run, only_with: str = "") -> Run:
 
 
 def _boot(action: str) -> Run:
-    """Let the service start with the machine, or not."""
+    """Return a command that enables or disables starting the cluster at boot."""
 
     def run(session: ShellSession, arguments: list[str]) -> None:
         if not arguments and cluster_remote_nodes.is_this_machine():
@@ -162,7 +169,7 @@ def _boot(action: str) -> Run:
 
 
 def _by_kind(session: ShellSession, nodes: list[str], command: list[str], action: str, *, by_ssh: bool = False) -> None:
-    """`command` is for members; a remote machine knows by itself what `action` means there."""
+    """Run `command` on the cluster nodes in `nodes`, and `crm cluster ACTION` on the remote nodes."""
     remotes = cluster_remote_nodes.among(session, nodes)
     if remotes:
         _everywhere(session, remotes, ["crm", "cluster", action], by_ssh=True)
@@ -171,14 +178,17 @@ def _by_kind(session: ShellSession, nodes: list[str], command: list[str], action
 
 
 def _nodes(session: ShellSession, arguments: list[str]) -> list[str]:
-    """The nodes that are named, or all members for `--all`: remote nodes are to have none of their files."""
+    """Return the named nodes, or all cluster nodes for `--all`.
+
+    `--all` excludes remote nodes, which must not receive the cluster nodes' files.
+    """
     if arguments != ["--all"]:
         return arguments
     return known_nodes(session.backend)
 
 
 def _everywhere(session: ShellSession, nodes: list[str], command: list[str], *, by_ssh: bool = False) -> None:
-    """Run a command on nodes and tell what each said. Raises CommandError where it failed on any."""
+    """Run a command on nodes and print their output. Raise CommandError if it fails on any node."""
     failed = []
     for ran in run_on(nodes, command, COMMAND_TIMEOUT_S, by_ssh=by_ssh):
         for line in ran.out.splitlines():
@@ -201,7 +211,7 @@ def run_command(session: ShellSession, arguments: list[str]) -> None:
 
 
 def copy_file(session: ShellSession, arguments: list[str]) -> None:
-    """Give other nodes this node's copy of a file."""
+    """Copy a local file to other nodes."""
     name = str(Path(arguments[0]).absolute())
     nodes = [node for node in _nodes(session, arguments[1:] or ["--all"]) if not is_here(node)]
     try:
@@ -220,7 +230,7 @@ def copy_file(session: ShellSession, arguments: list[str]) -> None:
 
 
 def compare_file(session: ShellSession, arguments: list[str]) -> None:
-    """Say on which nodes a file differs from this node's copy, and in what."""
+    """Compare a local file with its copies on other nodes."""
     brief = "--checksum" in arguments
     name, *named = [word for word in arguments if word != "--checksum"]
     name = str(Path(name).absolute())
@@ -249,7 +259,7 @@ def compare_file(session: ShellSession, arguments: list[str]) -> None:
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
-    """The service, the view, the quorum and the DC."""
+    """Print the controller state, membership, quorum and DC."""
     try:
         state = session.backend.client().state()
     except (BackendError, ClientError) as error:
@@ -264,19 +274,19 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 
 
 def rename(session: ShellSession, arguments: list[str]) -> None:
-    """Give the cluster another name, which rules can ask for."""
+    """Set the cluster-name property."""
     set_property(session.backend, "cluster-name", arguments[0], session.force)
     session.info(f"the cluster is called {arguments[0]}")
 
 
 def wait(session: ShellSession, arguments: list[str]) -> None:
-    """Return when the cluster is idle."""
+    """Wait until the controller is reachable and the cluster is idle."""
     if arguments and not is_number(arguments[0]):
         raise CommandError(f"wait_for_startup: '{arguments[0]}' is not a number of seconds")
     limit_s = int(arguments[0]) if arguments else 60
     deadline = time.monotonic() + limit_s
     while True:
-        # A controller that is just starting has no socket yet; there is nothing to be told by.
+        # A controller that is still starting has no socket yet, so poll.
         try:
             session.backend.client()
             break

@@ -1,4 +1,4 @@
-"""`crm cluster backup` on one node, and `crm cluster restore` on each machine that is to be a node again."""
+"""`crm cluster backup`, which runs on one node, and `crm cluster restore`, which runs on each node."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ _LOOK_S = 0.2
 
 @with_answers
 def backup(session: ShellSession, arguments: list[str]) -> None:
-    """Write all that the cluster needs to come back into one file."""
+    """Write everything needed to rebuild the cluster to one archive."""
     refuse_here("backup")
     path, more, is_trial = _read(session, arguments, "backup FILE")
     if more:
@@ -73,7 +73,7 @@ def _newest_document(session: ShellSession, directories: NodeDirectories) -> Doc
 
 @with_answers
 def restore(session: ShellSession, arguments: list[str]) -> None:
-    """Make this machine the node of its name in the cluster of a backup."""
+    """Restore this machine from a backup, as the node with the same host name."""
     path, more, is_trial = _read(session, arguments, "restore [-y] FILE [OLD=NEW…]")
     moved, saved, here = _moved(more), taking.read(path), this_machine()
     node = fitted(saved, here, moved, str(path))
@@ -85,7 +85,7 @@ def restore(session: ShellSession, arguments: list[str]) -> None:
         clear_up(session, entrance)
     refuse_running(session)
     nothing = "nothing was restored"
-    # As its package comes, Corosync runs, and for nobody.
+    # The Corosync package starts the daemon with a default configuration that belongs to no cluster.
     others = other_software(but_corosync=node.ring is not None and on_corosync.strangers_conf() is None)
     refuse_findings(
         session,
@@ -117,7 +117,7 @@ def restore(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _read(session: ShellSession, arguments: list[str], usage: str) -> tuple[Path, list[str], bool]:
-    """The file, what follows it, and whether nothing is to be changed."""
+    """Parse the arguments. Return the backup path, the remaining arguments, and whether this is a dry run."""
     refuse_file(session)
     words = [word for word in arguments if word not in TRY_OUT]
     unknown = [word for word in words if word.startswith("-")]
@@ -141,7 +141,7 @@ def _moved(words: list[str]) -> dict[str, str]:
 
 
 def _survivors(node: Fitted, here: str) -> dict[str, bool]:
-    """The nodes that run, and whether they have quorum."""
+    """Return the nodes that are still running, each mapped to whether it has quorum."""
     if node.ring is None:
         return {name: beat.quorate for name, beat in survivors.heard(node.config, node.keys).items()}
     return survivors.on_ring(node.config, {name: its for name, its in node.ring.addresses.items() if name != here})
@@ -180,7 +180,7 @@ def _tell_what_follows(
 
 
 def _wait_for_dc(session: ShellSession) -> None:
-    """So that the next command of a script finds a cluster."""
+    """Wait for a DC and quorum, so that the next command in a script finds a working cluster."""
     until = time.monotonic() + RUNS_S_MAX
     while time.monotonic() < until:
         try:

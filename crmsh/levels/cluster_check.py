@@ -1,4 +1,4 @@
-"""`crm cluster check`: whether machines and network are fit for the cluster, here and as the members see each other."""
+"""`crm cluster check`: check the nodes and the network, both locally and from every member."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from manage.status.finding import Finding as Line
 
 
 def check(session: ShellSession, arguments: list[str]) -> None:
-    """One line for each thing that is not as it should be, with what puts it right."""
+    """Print one line for each check, with a remedy for each problem."""
     config = NodeDirectories.from_environment().config
     refuse_here("check")
     begun = time.monotonic()
@@ -78,9 +78,9 @@ def _converted(problems: Iterable[Finding]) -> tuple[Line, ...]:
 
 
 def _ways(own: NodeNow | None, others: dict[str, NodeNow]) -> list[AddressPair]:
-    """From each interface of this machine to the address that a member has in the same network.
+    """Pair each local interface with the other members' addresses in the same network.
 
-    Every interface is in the link-local one: there it is the link of the same name that counts.
+    Every interface is in the link-local network, so link-local addresses are paired by link name.
     """
     here = list(interfaces())
     named = {link.name for link in own.all_links} if own is not None else set()

@@ -1,4 +1,4 @@
-"""`crm cluster drill`: what each loss would lead to; `cluster_real_drill` brings one about."""
+"""`crm cluster drill`: predict the effect of each possible failure, or dispatch to a random or live drill."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _LARGE_BYTES = 1 << 20
 
 
 def drill(session: ShellSession, arguments: list[str]) -> None:
-    """Foretell all losses, or that of the nodes that are named."""
+    """Predict the effect of every loss, or of losing the named nodes together."""
     if any(word.partition("=")[0] in _AT_RANDOM for word in arguments):
         cluster_drill_random.drill_at_random(session, arguments)
         return
@@ -45,7 +45,7 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"drill: unknown word '{unknown[0]}': expected {expected} or names of nodes")
     now = int(time.time())
     if len(session.backend.read()) > _LARGE_BYTES and not session.interactive:
-        os.nice(10)  # the daemons of this node go first
+        os.nice(10)  # give priority to the cluster daemons
     forecaster = Forecaster(session.backend.parsed(), gather(session.backend), now)
     if named := [_online(forecaster, word) for word in arguments if word not in _FLAGS]:
         loss = forecaster.of_nodes(*dict.fromkeys(named))

@@ -1,4 +1,4 @@
-"""`crm cluster drill --random` and `--seed`: the configuration under random faults, in the simulator."""
+"""`crm cluster drill --random` and `--seed`: simulate the configuration under random faults."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ HOURS_MAX = 10_000
 
 
 def drill_at_random(session: ShellSession, arguments: list[str]) -> None:
-    """Play, and tell what was found; after Ctrl-C, what was found until then."""
+    """Run the simulation and report its findings. After Ctrl-C, report the findings so far."""
     hours, seed = _read(arguments)
     request = _request(session, hours, seed)
     tally, last, is_whole = Tally(seed), None, False
@@ -64,7 +64,7 @@ def _show(session: ShellSession, text: str) -> None:
 
 
 def _read(arguments: list[str]) -> tuple[float, int]:
-    """The hours (0: one seed) and the first seed."""
+    """Parse the arguments into simulated hours (0 replays one seed) and the first seed."""
     given: dict[str, str] = {}
     words = iter(word for word in arguments if word != "--json")
     for word in words:
@@ -99,7 +99,10 @@ def _request(session: ShellSession, hours: float, seed: int) -> Request:
 
 
 def _history(session: ShellSession) -> Evidence:
-    """A shadow copy is a plan for this cluster, and has its past. A file may be of any."""
+    """Return the cluster's recorded timings for the live CIB or a shadow CIB.
+
+    A CIB file may belong to another cluster, so it gets none.
+    """
     if session.backend.live:
         return gather(session.backend)
     with suppress(Failure):

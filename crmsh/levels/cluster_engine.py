@@ -1,8 +1,8 @@
-"""`crm cluster engine`: which engine is below the cluster, and the change to the other one while the services run.
+"""`crm cluster engine`: show the cluster stack, or switch it without stopping resources.
 
-The node on which it is typed has every node take the steps of `host.adopting.engine_change`, by `--step`. The last one
-ends the connections by which it was ordered, so it goes on by itself. Marks in the configuration say that a change is
-under way, and keep both parts of the cluster still until they have met again.
+The initiating node runs the steps of `host.adopting.engine_change` on every node, using `--step`. The last step closes
+the connection that requested it, so it runs detached. Marks in the configuration record the change in progress and keep
+both partitions inactive until they have merged.
 """
 
 from __future__ import annotations
@@ -49,13 +49,13 @@ _COMMAND = ("pacekeeper", "crm", "cluster", "engine")
 _STEP_S_MAX = 120.0
 _ARRIVES_S_MAX = 300.0
 _ANSWER_S = 3.0
-"""A node stops so long after it was told to: its answer has to get through."""
+"""Delay before a node stops, so that its reply to the request can be delivered."""
 _LOOK_S = 0.5
 
 
 @with_answers
 def engine(session: ShellSession, arguments: list[str]) -> None:
-    """Say which engine runs, or take all nodes to the other one."""
+    """Print the current cluster stack, or switch all nodes to the other one."""
     refuse_file(session)
     refuse_here("engine")
     directories, status = NodeDirectories.from_environment(), _status()
@@ -90,11 +90,11 @@ def _status() -> Status | None:
 
 
 def _parted(document: Document) -> set[str]:
-    """The nodes that have not been members since they were marked for a change."""
+    """Return the nodes that were marked for a stack change and have not rejoined since."""
     return {node.uname for node in nodes(document) if ENGINE in from_text(node.attributes.get(OTHER_MANAGER, ""))}
 
 
-# --- a change that begins
+# --- starting a change
 
 
 def _change(
@@ -117,7 +117,7 @@ def _change(
     wait_until_idle(session)
     session.backend.apply(own_marks.marking(Document.from_bytes(session.backend.read()), members, wanted))
     wait_until_idle(session)
-    # Who is still a member behind the marks has them.
+    # Every node that is still a member after the marks were written has received them.
     status, document = _status(), Document.from_bytes(session.backend.read())
     now = status.view.members if status and status.view else ()
     if set(now) != set(members) or not cluster_options(document).maintenance_mode:
@@ -148,7 +148,7 @@ def _against_heartbeat(document: Document) -> Iterator[Finding]:
             yield Finding(f"resource {each.get('id')} is {what}, which lives on Corosync", "stop and delete it first")
     if model := told(engine_change.ring).quorum_device:
         yield Finding(f"there is a quorum device ({model})", "remove it first; an arbiter can do its work afterwards")
-    # sbd has a group whatever it watches, and starts again with the node.
+    # sbd always joins a process group, and is restarted with the node.
     if others := sorted(name for name in told(ring_groups.look) if not name.startswith((GROUP, "sbd:"))):
         yield Finding(
             f"other programs use Corosync, in the groups {', '.join(others)}", "'corosync-cpgtool' says where"
@@ -168,7 +168,7 @@ def _preview(
     addresses: dict[str, list[str]],
     directories: NodeDirectories,
 ) -> RingFiles:
-    """Tell what will be; returns what all nodes need for it."""
+    """Print the settings of the new stack, and return the files that all nodes need for it."""
     config = told(lambda: engine_change.configuration(directories))
     if wanted == "heartbeat":
         corosync = told(engine_change.ring)
@@ -191,20 +191,20 @@ def _preview(
 
 
 def _on_all(names: Sequence[str], wanted: Engine, step: str, given: bytes = b"") -> list[str]:
-    """What each has printed. Raises CommandError."""
+    """Run a step on the nodes and return their output. Raise CommandError if any node fails."""
     results = run_on(names, [*_COMMAND, wanted, _STEP, step], _STEP_S_MAX, given)
     if failed := tuple(f"  {ran.node}: {why(ran)}" for ran in results if ran.code):
         raise CommandError(f"not all nodes can go to {wanted}; nothing was changed", failed)
     return [ran.out for ran in results]
 
 
-# --- a change that has broken off
+# --- resuming an interrupted change
 
 
 def _go_on(
     session: ShellSession, wanted: Engine, status: Status | None, document: Document, directories: NodeDirectories
 ) -> None:
-    """Take this part of the cluster to an engine; the others are out of reach."""
+    """Resume an interrupted change by switching this partition to `wanted`. The other nodes are unreachable."""
     members = status.view.members if status and status.view else ()
     here = [member.name for member in members] or [os.uname().nodename]
     away = [name for name in voters(document) if name not in here]
@@ -220,7 +220,8 @@ def _go_on(
         has_person(session)
         if not session.confirm(f"Restart the cluster there with {wanted}? The services run on"):
             raise CommandError("nothing was done: say yes, or use -y")
-        with suppress(BackendError):  # for what agents have noted; the marks that are there keep everybody still
+        # Try to preserve the attributes set by agents. The existing marks already keep all nodes inactive.
+        with suppress(BackendError):
             if members:
                 session.backend.apply(own_marks.marking(document, members, wanted), force=True)
         _switch(session, wanted, here, directories)
@@ -233,17 +234,17 @@ def _go_on(
 
 
 def _unmark(session: ShellSession, document: Document, members: Sequence[Member]) -> None:
-    """All are here, so a change that was begun is over."""
+    """Remove the marks of a stack change after all nodes have rejoined."""
     marked = _parted(document) & {member.name for member in members}
     if requests := [delete_node_attribute(node.id, OTHER_MANAGER) for node in nodes(document) if node.uname in marked]:
         session.backend.apply(requests)
 
 
-# --- both
+# --- common to new and resumed changes
 
 
 def _switch(session: ShellSession, wanted: Engine, names: Sequence[str], directories: NodeDirectories) -> None:
-    """Have these nodes go; returns when this one runs again. Raises CommandError."""
+    """Restart the nodes with the new stack and wait for this node. Raise CommandError if it fails to start."""
     session.info(f"restarting {', '.join(names)} with {wanted}; the services go on")
     for ran in run_on([name for name in names if not is_here(name)], [*_COMMAND, wanted, _STEP, "begin"], _STEP_S_MAX):
         if ran.code:
@@ -279,7 +280,7 @@ def _ways_out(wanted: Engine, where: str) -> tuple[str, ...]:
     )
 
 
-# --- what each node does
+# --- steps that run on each node
 
 
 def _take_step(session: ShellSession, step: str, wanted: Engine, directories: NodeDirectories) -> None:
@@ -294,7 +295,7 @@ def _take_step(session: ShellSession, step: str, wanted: Engine, directories: No
             engine_change.prepare(wanted, ring, directories)
         case "begin":
             engine_change.refuse_unprepared(directories)
-            _begin(wanted, directories).returncode = 0  # it goes on without us: nobody is to wait for it
+            _begin(wanted, directories).returncode = 0  # detached: do not wait for the process
         case "switch":
             time.sleep(_ANSWER_S)
             document = stored_document(directories)
@@ -310,7 +311,7 @@ def _take_step(session: ShellSession, step: str, wanted: Engine, directories: No
 
 
 def _begin(wanted: Engine, directories: NodeDirectories) -> subprocess.Popen[bytes]:
-    """The step `switch`, in a process that outlives the node's daemons and the login of whoever has typed."""
+    """Start the `switch` step in a process that outlives the node's daemons and the user's login session."""
     with (directories.log / engine_change.LOG).open("wb") as log:
         command = [str(own_program()), *_COMMAND[1:], wanted, _STEP, "switch"]
         return subprocess.Popen(

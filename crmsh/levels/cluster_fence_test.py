@@ -1,4 +1,4 @@
-"""`crm cluster fence-test`: whether every node could be fenced, found out by asking, or by really doing it."""
+"""`crm cluster fence-test`: check that every node can be fenced, by querying devices or by rebooting a node."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _RESET = "--reset"
 
 
 def fence_test(session: ShellSession, arguments: list[str]) -> None:
-    """Ask all devices from all members; with `--reset NODE` reset that node if all is well."""
+    """Query all fence devices from all members. With `--reset NODE`, also reboot that node if it is safe."""
     if arguments and (len(arguments) != 2 or arguments[0] != _RESET):
         raise CommandError(f"expected nothing, or {_RESET} NODE with the whole name of the node")
     target = known_node(session.backend, arguments[1]) if arguments else ""
@@ -38,7 +38,7 @@ def fence_test(session: ShellSession, arguments: list[str]) -> None:
 
 
 def table(found: FencingTest) -> list[str]:
-    """A line for each answer, in columns."""
+    """Format the test results as table rows."""
     rows = [_HEAD]
     for member, told in found.answers.items():
         for each in told:
@@ -52,7 +52,7 @@ def table(found: FencingTest) -> list[str]:
 
 
 def _left_open(found: FencingTest) -> list[str]:
-    """What the test could not find out."""
+    """Return warnings about everything that the test could not verify."""
     told = [f"{member} asked no device: {reason}" for member, reason in found.unasked.items()]
     if len(found.answers) == 1:
         (member,) = found.answers
@@ -61,7 +61,7 @@ def _left_open(found: FencingTest) -> list[str]:
 
 
 def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
-    """The real thing, unless it would do more than move services."""
+    """Fence the target node, unless that would have effects beyond a failover of its resources."""
     loss = loss_of(session.backend.read(), target)
     against = list(loss.unwanted)
     if target == own_name(session.backend):
@@ -86,7 +86,7 @@ def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
 
 
 def _fence(session: ShellSession, target: str) -> str:
-    """Have a node reset; what is told of it. Raises CommandError."""
+    """Fence a node and return a description of the result. Raise CommandError on failure."""
     try:
         return fence_now(session.backend, target, lambda: wait_until_idle(session))
     except ActionError as error:
@@ -98,7 +98,7 @@ def _is_reached(found: FencingTest, target: str) -> bool:
 
 
 def _is_meant(session: ShellSession, target: str) -> bool:
-    """Whether somebody who saw what follows wants it."""
+    """Return whether the user confirms the reset, by typing the node name or with -y or -F."""
     if session.force or session.agree:
         return True
     if session.decline or not has_person(session) or not session.interactive:

@@ -1,4 +1,4 @@
-"""`crm cluster health`: the findings for people, for cron and for programs."""
+"""`crm cluster health`: print the health findings as text or JSON."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _QUIET = ("--quiet", "-q")
 
 
 def health(session: ShellSession, arguments: list[str]) -> None:
-    """What is wrong now, what would go wrong at the next failure, and what to do about it."""
+    """Report current problems and risks, each with its remedy."""
     if unknown := [word for word in arguments if word not in (*_QUIET, "--json")]:
         raise CommandError(f"health: unknown word '{unknown[0]}': expected --quiet or --json")
     seen, found = examine(session.backend)

@@ -1,4 +1,4 @@
-"""`crm cluster init`: the first node of a new cluster, on a machine that has nothing of it."""
+"""`crm cluster init`: set up the first node of a new cluster."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ _NAMED, _LINK, _ENGINE = ("-n", "--name"), ("-i", "--interface"), "--engine"
 
 
 class _Wishes(Struct):
-    """What the command line says."""
+    """The parsed options of `crm cluster init`."""
 
     name: str = ""
     links: list[str] = field(default_factory=list)
@@ -55,7 +55,7 @@ class _Wishes(Struct):
 
 @with_answers
 def init(session: ShellSession, arguments: list[str]) -> None:
-    """Begin a cluster on this machine, and invite the next one."""
+    """Create a cluster on this machine and print the join command for the next node."""
     refuse_file(session)
     if cluster_qdevice.STAGE in arguments[:1] or any(
         word.partition("=")[0] in cluster_qdevice.OPTIONS for word in arguments
@@ -131,7 +131,7 @@ def _engine(word: str) -> Engine:
 
 
 def _ask(session: ShellSession, question: str, default: str) -> str:
-    """What a person says; the default where he presses Enter, or nobody is to be asked."""
+    """Prompt for a value. Return the default if the answer is empty or the session does not prompt."""
     if session.agree or session.force or not has_person(session):
         return default
     assert session.ask is not None
@@ -139,7 +139,7 @@ def _ask(session: ShellSession, question: str, default: str) -> str:
 
 
 def _links(session: ShellSession, named: Sequence[str]) -> list[Interface]:
-    """The networks over which the nodes are to hear each other."""
+    """Return the interfaces to use as cluster links, prompting if there is a choice."""
     every = list(interfaces())
     found = networks(every)
     if not found:
@@ -164,7 +164,7 @@ def _described(interface: Interface) -> str:
 
 
 def _named(word: str, found: Sequence[Interface]) -> Interface:
-    """The interface of that name, address or network."""
+    """Return the interface that has the given name, address or network."""
     for interface in found:
         network = interface.network
         if word in (interface.device, str(network)) or plain(word) in (interface.address, str(network.network_address)):
@@ -175,7 +175,7 @@ def _named(word: str, found: Sequence[Interface]) -> Interface:
 
 
 def _tell_fencing(session: ShellSession) -> None:
-    """What this machine could be fenced with, or what it means that nothing is known."""
+    """Warn that fencing must be configured, and suggest a fence agent if one is detected."""
     found = choices()
     text = "no service starts before something can switch a lost node off (fencing)"
     if found:

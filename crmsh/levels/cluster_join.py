@@ -1,4 +1,4 @@
-"""`crm cluster add` on a member, and `crm cluster join` on the machine that becomes one."""
+"""`crm cluster add`, which runs on a member, and `crm cluster join`, which runs on the new node."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ _USAGE = "usage: add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]"
 
 
 def add(session: ShellSession, arguments: list[str]) -> None:
-    """Invite a machine to become a node, or take back what was not used yet."""
+    """Invite a machine to join the cluster, or withdraw the unused invitations."""
     names: list[str] = []
     kind: Kind = "member"
     minutes, words = VALID_MIN, iter(arguments)
@@ -64,7 +64,7 @@ def add(session: ShellSession, arguments: list[str]) -> None:
     if kind != "member" and not names:
         raise CommandError(f"add: --{kind} needs the name that the node is to have, as in 'add --{kind} db7'")
     refuse_here("add")
-    session.backend.client()  # an invitation to a cluster that does not run would be of no use
+    session.backend.client()  # fail early if the cluster is not running
     links = ClusterSide(NodeDirectories.from_environment()).links()
     if not links:
         raise CommandError("no link of this node is up: 'heartbeat status' shows them")
@@ -74,14 +74,14 @@ def add(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _prepare_for_remote(session: ShellSession, name: str, kind: Kind) -> None:
-    """Any member may have to take the connection up: so all get what it takes before there is one."""
+    """Distribute the certificates for remote nodes to all members, because any of them may run the connection."""
     refuse_earlier_versions(session.backend)
     document, members = session.backend.parsed(), session.backend.client().state().members
     refuse_name(document, name, guest=kind == "guest")
     config = NodeDirectories.from_environment().config
     found = shared_authority.share(config, members, in_use=is_in_use(document))
     refuse_findings(session, found, f"{name} is not invited, as not every member could connect to it")
-    if found:  # it is forced, and the authority may be lost
+    if found:  # forced despite problems: the certificate authority may be lost
         shared_authority.share(config, members, in_use=(config / DIRECTORY / MEMBER).exists())
     if any(node.uname == name and CERTIFICATE_ATTRIBUTE in node.attributes for node in nodes(document)):
         session.info(f"{name} has a certificate already, which counts until a machine joins with this token")
@@ -95,7 +95,7 @@ def _name(word: str) -> str:
 
 
 def minutes_of(word: str) -> int:
-    """How long an invitation is to hold. Raises CommandError."""
+    """Parse the validity period of an invitation, in minutes. Raise CommandError if it is invalid."""
     try:
         return whole_number(word, 1, VALID_MIN_MAX)
     except BadValue as error:
@@ -103,7 +103,7 @@ def minutes_of(word: str) -> int:
 
 
 def print_invitation(session: ShellSession, address: str, minutes: int, name: str = "", kind: Kind = "member") -> None:
-    """Print the line for the other machine: the only answer, so that a script can take it."""
+    """Print the join command for the new node. Nothing else goes to standard output, so scripts can capture it."""
     line = invite(address, minutes, name, kind)
     where = name or "the next machine"
     session.info(f"to be typed on {where} as root, within {minutes} minutes, once ('pacekeeper crm …' where crmsh is):")
@@ -111,7 +111,7 @@ def print_invitation(session: ShellSession, address: str, minutes: int, name: st
 
 
 def refuse_findings(session: ShellSession, found: Sequence[Finding], consequence: str) -> None:
-    """Tell what is wrong. Raises CommandError where it must not be so, unless that is forced."""
+    """Print preflight findings as warnings. Raise CommandError for blocking findings, unless forced."""
     refusing = []
     for finding in found:
         line = f"{finding.text}{f': {finding.remedy}' if finding.remedy else ''}"
@@ -124,14 +124,14 @@ def refuse_findings(session: ShellSession, found: Sequence[Finding], consequence
 
 
 def clear_up(session: ShellSession, entrance: JoinFiles) -> None:
-    """Take back what an earlier command did that was killed."""
+    """Roll back the changes of an earlier join that was killed."""
     if entrance.is_open:
         session.info("an earlier join was interrupted: taking back what it had done")
         leave_no_trace(entrance)
 
 
 def refuse_running(session: ShellSession) -> None:
-    """Raise CommandError where a cluster runs on this machine."""
+    """Raise CommandError if this machine is a running cluster node or a remote node."""
     if is_remote_machine(NodeDirectories.from_environment().config):
         raise CommandError("this machine is a remote node of a cluster: 'crm cluster leave' ends that")
     try:
@@ -143,12 +143,12 @@ def refuse_running(session: ShellSession) -> None:
 
 
 def has_cluster() -> bool:
-    """Whether this machine belongs to a cluster that is stopped here."""
+    """Return whether this machine has an ha.cf."""
     return (NodeDirectories.from_environment().config / HA_CF).exists()
 
 
 def finish(session: ShellSession, entrance: JoinFiles) -> None:
-    """What remains to be done once a machine is a node."""
+    """Finish setting up a new node: keep the replaced files, install the command names, and enable start at boot."""
     is_remote = is_remote_machine(NodeDirectories.from_environment().config)
     for kept in entrance.keep():
         is_of_cluster = not (is_remote or kept.startswith(str(ring_files.DIRECTORY)))
@@ -168,7 +168,7 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
 
 @with_answers
 def join(session: ShellSession, arguments: list[str]) -> None:
-    """Become a node of the cluster that printed the token."""
+    """Join this machine to the cluster that issued the token."""
     refuse_file(session)
     if len(arguments) != 2:
         raise CommandError("join: expected ADDRESS TOKEN, as 'crm cluster add' prints them on a node of the cluster")
@@ -218,7 +218,10 @@ def join(session: ShellSession, arguments: list[str]) -> None:
 
 
 def about_corosync(engine: Engine) -> list[Finding]:
-    """What Corosync on this machine means for a node of that engine. As its package comes, it runs, and for nobody."""
+    """Return the conflicts between a local Corosync installation and the chosen cluster stack.
+
+    The Corosync package starts the daemon with a default configuration, which is no conflict for the Corosync stack.
+    """
     if engine == "corosync" and on_corosync.strangers_conf() is None:
         return []
     others = set(other_software(but_corosync=True))
@@ -226,7 +229,7 @@ def about_corosync(engine: Engine) -> list[Finding]:
 
 
 def confirm_corosync_files(session: ShellSession) -> None:
-    """Raise CommandError where this machine has somebody's corosync.conf, and nobody agrees to its being replaced."""
+    """Ask before replacing another cluster's corosync.conf. Raise CommandError if the user does not confirm."""
     path = on_corosync.strangers_conf()
     has_person(session)
     if path is not None and not session.confirm(f"{path} is that of another cluster. Put it away, with its key?"):
@@ -237,7 +240,10 @@ def confirm_corosync_files(session: ShellSession) -> None:
 
 
 def _about_role(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
-    """A machine is a member or a remote node. Raises CommandError where it is the other one."""
+    """Return the obstacles to joining as a remote node.
+
+    Raise CommandError if a member is invited as a remote node, or the reverse.
+    """
     directories = NodeDirectories.from_environment()
     if offer is None:
         if is_remote_machine(directories.config):
@@ -279,14 +285,14 @@ def _join(session: ShellSession, inviting: Host, examined: JoinFindings, entranc
 
 @contextmanager
 def ending_in_order() -> Iterator[None]:
-    """Whoever ends the command, or its terminal, has it take back first what was done, for as long as that takes."""
+    """Turn SIGINT, SIGTERM and SIGHUP into SystemExit, so that the command can finish rolling back its changes."""
 
     def end(number: int, _: object) -> None:
         raise SystemExit(128 + number)
 
     before = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)}
     for number, handler in before.items():
-        if handler is not signal.SIG_IGN:  # as with nohup
+        if handler is not signal.SIG_IGN:  # keep ignoring the signal, for example under nohup
             signal.signal(number, end)
     try:
         yield
@@ -296,7 +302,7 @@ def ending_in_order() -> Iterator[None]:
 
 
 def place_of(word: str) -> tuple[str, int]:
-    """`ADDRESS`, `ADDRESS:PORT`, or with IPv6 `[ADDRESS]:PORT`."""
+    """Parse `ADDRESS`, `ADDRESS:PORT` or `[ADDRESS]:PORT` into a host and a port."""
     if bracketed := re.fullmatch(r"\[(.*)\](?:(:)(.*))?", word):
         address, colon, port = bracketed.groups("")
     else:

@@ -1,4 +1,4 @@
-"""`crm cluster leave` on a node that is to be none any more, and `crm cluster address` for one that has moved."""
+"""`crm cluster leave`, which removes this node, and `crm cluster address`, which updates a node's address."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from manage.status.activity import running_on
 
 
 def change_files(session: ShellSession, change: FileChange) -> None:
-    """Have all members change their files, and go on with them. Raises BackendError."""
+    """Apply a change to the configuration files of all members and reload them. Raise BackendError on failure."""
     try:
         session.backend.client().change_files(change)
     except ClientError as error:
@@ -34,7 +34,7 @@ def change_files(session: ShellSession, change: FileChange) -> None:
 
 @with_answers
 def leave(session: ShellSession, arguments: list[str]) -> None:
-    """Move away what runs here, and take this machine out of the cluster for good."""
+    """Move this node's resources away and remove the node from the cluster permanently."""
     if arguments:
         raise CommandError(f"leave: '{arguments[0]}' is not understood: expected -y or -F; it is about this node alone")
     if is_remote_machine(NodeDirectories.from_environment().config):
@@ -66,7 +66,10 @@ def leave(session: ShellSession, arguments: list[str]) -> None:
 
 
 def empty(session: ShellSession, name: str, force: bool) -> None:
-    """Move resources away. Raises CommandError where one stays, but for `force`; then the node stays, too."""
+    """Put a node in standby and wait for its resources to move.
+
+    If a resource remains and `force` is not set, end the standby and raise CommandError.
+    """
     change_attribute(session.backend, name, "standby", "on", "reboot")
     try:
         wait_until_idle(session)
@@ -79,7 +82,7 @@ def empty(session: ShellSession, name: str, force: bool) -> None:
 
 
 def address(session: ShellSession, arguments: list[str]) -> None:
-    """A node has another address than before: have all members know it."""
+    """Update a node's address on all members."""
     try:
         old, new = map(host, arguments)
     except BadValue as error:

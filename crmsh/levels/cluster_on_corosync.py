@@ -1,4 +1,4 @@
-"""Where Corosync is the engine, what is other about the cluster level's `address` and `timing`."""
+"""The Corosync variants of `crm cluster address` and `crm cluster timing`."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ TOKEN_MS_LEAST, TOKEN_MS_MOST = 200, 600_000
 
 
 def tell_off(session: ShellSession, off: Sequence[str]) -> None:
-    """Say what those need that were off while the list was changed."""
+    """Print how to update each node that was offline when the node list changed."""
     for name in off:
         ways = f"'crm corosync pull {os.uname().nodename}' there, or 'crm cluster add {name}' here"
         session.warning(f"{name} is off, and can't come back with its old corosync.conf: {ways}")
 
 
 def address(session: ShellSession, old: str, new: str) -> None:
-    """All members know the new one; on a node that is stopped, its own file does."""
+    """Replace a node address in corosync.conf on all members, or only locally if this node is stopped."""
     root = here.read_root()
     with here.about_conf():
         holder = node_list.holder_of(root, old)
@@ -53,7 +53,7 @@ def address(session: ShellSession, old: str, new: str) -> None:
 
 
 def timing(session: ShellSession, arguments: list[str]) -> None:
-    """Tell the token's time, or set it on all nodes."""
+    """Print the token timeout, or set it on all nodes."""
     match arguments:
         case []:
             _tell_times(session, Rollout(session.backend.client()))

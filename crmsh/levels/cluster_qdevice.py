@@ -1,4 +1,4 @@
-"""`crm cluster init qdevice` and `crm cluster remove --qdevice`: a third machine's vote for a cluster on Corosync."""
+"""`crm cluster init qdevice` and `crm cluster remove --qdevice`: manage the Corosync quorum device."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ _CHOICES = {"--qdevice-algo": ("algorithm", "ffsplit", "lms"), "--qdevice-tls": 
 OPTIONS = (_HOST, _PORT, _TIE_BREAKER, *_CHOICES)
 _START_S, _VOTES_S, _LOOK_S = 120.0, 60.0, 0.3
 _START = ("crm", "cluster", "start")
-"""On a node that runs, it lets the device's daemon follow corosync.conf."""
+"""On a running node, this command starts or stops corosync-qdevice to match corosync.conf."""
 
 
 def set_up(session: ShellSession, arguments: list[str]) -> None:
-    """Let a running cluster count the vote of a third machine."""
+    """Add a quorum device to a running cluster."""
     device = _read(arguments)
     rollout = _whole_cluster(session)
     members = list(rollout.rings)
@@ -55,7 +55,7 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
 
 
 def remove(session: ShellSession, *, agreed: bool) -> None:
-    """Go on without it."""
+    """Remove the quorum device from a running cluster."""
     rollout = _whole_cluster(session, allow_offline=session.force)
     if not rollout.root.below("quorum.device"):
         raise CommandError("the cluster has no quorum device")

@@ -1,4 +1,4 @@
-"""`crm cluster drill --move|--stop|--reset NODE`: what is asked and told around a drill for real."""
+"""`crm cluster drill --move|--stop|--reset NODE`: the prompts and output of a live drill."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class _Asked(msgspec.Struct):
 
 
 def drill(session: ShellSession, arguments: list[str]) -> None:
-    """Look whether it may begin, ask, do it, and report."""
+    """Check the preconditions, ask for confirmation, run the live drill and print its report."""
     asked = _read(arguments)
     refuse_file(session)
     if names_server() or not os.access(NodeDirectories.from_environment().state, os.W_OK):
@@ -117,7 +117,7 @@ def _is_meant(session: ShellSession, node: str) -> bool:
 
 
 def _still(agreed: Plan, now: Plan) -> Plan:
-    """The answer may have taken an hour."""
+    """Return the new plan, or raise CommandError if the prediction changed while the prompt was waiting."""
     then, later = (
         {(one.service, one.before, one.after) for one in each.readiness.loss.fates} for each in (agreed, now)
     )
@@ -128,7 +128,7 @@ def _still(agreed: Plan, now: Plan) -> Plan:
 
 def _carry_out(session: ShellSession, plan: Plan, *, as_json: bool) -> None:
     def tell(step: Step) -> None:
-        with suppress(OSError):  # the terminal may have gone with the address that moved
+        with suppress(OSError):  # the terminal may have been connected through a virtual IP that moved
             session.info(f"{time.strftime('%H:%M:%S', time.localtime(step.at // 1000))} {step.text}")
 
     running = conduct.Drill(plan, tell)
@@ -147,7 +147,10 @@ def _carry_out(session: ShellSession, plan: Plan, *, as_json: bool) -> None:
 
 @contextmanager
 def _signals(break_off: Callable[[str], None]) -> Iterator[None]:
-    """A lost terminal changes nothing. The first interrupt leads back, and the second leaves that to the DC."""
+    """Handle signals during a drill.
+
+    SIGHUP is ignored. The first interrupt rolls the drill back; the second exits and leaves the rollback to the DC.
+    """
 
     def interrupted(number: int, _: FrameType | None) -> None:
         signal.signal(number, before[number])

@@ -1,4 +1,4 @@
-"""What `crm cluster` does about remote nodes: their daemon, the end of a join, leaving, and removing one."""
+"""The `crm cluster` commands for remote nodes: service control, joining, leaving and removal."""
 
 from __future__ import annotations
 
@@ -37,13 +37,13 @@ def is_this_machine() -> bool:
 
 
 def refuse_here(command: str) -> None:
-    """Raise CommandError on a remote machine."""
+    """Raise CommandError if this machine is a remote node."""
     if is_this_machine():
         raise CommandError(f"{command}: this machine is a remote node: enter it on a member of the cluster")
 
 
 def among(session: ShellSession, names: list[str]) -> list[str]:
-    """Those that are remote nodes; none where the cluster can't be asked."""
+    """Return the remote nodes among `names`, or an empty list if the cluster is unreachable."""
     try:
         remotes = remote_names(session.backend.parsed())
     except BackendError:
@@ -52,7 +52,7 @@ def among(session: ShellSession, names: list[str]) -> list[str]:
 
 
 def serve(session: ShellSession, action: str) -> None:
-    """On the machine: start, stop, restart, enable or disable."""
+    """Start, stop, restart, enable or disable the remote node daemon on this machine."""
     directories = NodeDirectories.from_environment()
     if action in ("stop", "restart"):
         remote_service.stop(directories)
@@ -67,7 +67,7 @@ def serve(session: ShellSession, action: str) -> None:
 
 
 def tell_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> None:
-    """On the machine: wait a little for the cluster to connect, and say how it stands."""
+    """Wait briefly for the cluster to connect to this new remote node, and report the result."""
     if not offer.is_connected:
         setting = f"meta remote-node={offer.node} remote-addr=ADDRESS"
         session.info(
@@ -88,7 +88,7 @@ def tell_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> None
 
 
 def leave(session: ShellSession) -> None:
-    """On the machine, which can't change the configuration."""
+    """Stop this remote node and remove its certificate. A remote node cannot remove itself from the CIB."""
     has_person(session)
     if not session.confirm("Move away what runs on this remote node, and take its certificate away for good?"):
         raise CommandError("nothing was done: say yes, or use -y")
@@ -97,10 +97,10 @@ def leave(session: ShellSession) -> None:
 
 
 def forget(session: ShellSession, name: str, force: bool) -> None:
-    """Take a node on which nothing runs out of configuration and status. Its certificate is worthless then."""
+    """Remove an idle remote node from the configuration and status, which revokes its certificate."""
     known = remote_nodes(session.backend.parsed()).get(name)
     if known is not None and not known.launcher and session.backend.live and not session.dry_run:
-        # While it is configured: the cluster takes leave of the machine, and has no reason to fence it.
+        # Stop the connection while it is still configured, so that the node disconnects cleanly and is not fenced.
         edit(session.backend, partial(_stop_connection, name=name), force)
         wait_until_idle(session)
         if not force and (holders := active_nodes(session.read_cib(), name)):
@@ -121,7 +121,7 @@ def _stop_connection(copy: WorkingCopy, name: str) -> None:
 
 
 def _disconnect(copy: WorkingCopy, name: str, launcher: str) -> None:
-    """The resource that a guest runs in stays, and runs on."""
+    """Remove a remote node's connection resource, or the guest attributes of `launcher`, which keeps running."""
     if not launcher:
         remove_object(copy, find_resource(copy, name), force=True)
         return

@@ -1,4 +1,4 @@
-"""`crm cluster timing`: what the nodes have measured, which deadtime that allows, and setting it."""
+"""`crm cluster timing`: show measured pauses and round trips, propose a deadtime, and set it."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ DEADTIME_MS_LEAST = 50
 
 
 def timing(session: ShellSession, arguments: list[str]) -> None:
-    """Tell and go on measuring; `set [DEADTIME]`; `off`."""
+    """Show or start the measurements, set the deadtime (`set`), or stop measuring (`off`)."""
     if session.backend.live and here.is_engine():
         cluster_on_corosync.timing(session, arguments)
         return

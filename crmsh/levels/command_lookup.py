@@ -1,4 +1,4 @@
-"""Which command a line is about, as far as it is typed: for completion, for help and for marking mistakes."""
+"""Resolve a partly typed line to a level or command, for completion, help and error highlighting."""
 
 from __future__ import annotations
 
@@ -11,31 +11,31 @@ from manage.language.keywords import KEYWORDS
 from manage.language.words import Word
 
 EVERYWHERE = ("help", "cd", "up", "back", "ls", "quit", "exit", "bye", "end", "?")
-"""Commands of every level."""
+"""Commands that are available at every level."""
 
 
 class FoundCommand(Struct, frozen=True):
-    """What the first words of a line lead to."""
+    """The level, command or object type that the first words of a line resolve to."""
 
     level: Level
     command: Command | None = None
     place: int = 0
-    """Index of the word that names the command or begins the object; without one, how many words name levels."""
+    """Index of the command name or object keyword. If there is none, the number of level names."""
     everywhere: str = ""
-    """A command of every level."""
+    """The command name, if the command is available at every level."""
     keyword: str = ""
-    """What the object's line begins with, written out."""
+    """The unabbreviated keyword, if the line defines a configuration object."""
     unknown: bool = False
-    """Whether the word at `place` is no command, level or object here."""
+    """Whether the word at `place` is not a command, level or object keyword."""
 
     def object_words(self, words: list[Word]) -> list[Word]:
-        """The words of the object's line, the first one written out."""
+        """Return the words of the object definition, with its keyword unabbreviated."""
         first, *others = words[self.place :]
         return [Word(self.keyword, first.start, first.end), *others]
 
 
 def find(level: Level, words: Sequence[str]) -> FoundCommand:
-    """Follow the words from a level on."""
+    """Resolve the words of a line, starting at `level`."""
     for place, word in enumerate(words):
         if word in EVERYWHERE and not (level.is_object and level.is_object(word)):
             return FoundCommand(level, place=place, everywhere=word)
@@ -54,7 +54,10 @@ def find(level: Level, words: Sequence[str]) -> FoundCommand:
 
 
 def meant_name(level: Level, word: str) -> str:
-    """The command or level that a word means: exact, an alias, the only beginning, the only subsequence; or empty."""
+    """Return the command or level that `word` names, or "".
+
+    Try an exact match, an alias, a unique prefix and a unique subsequence, in that order.
+    """
     names = [*level.below, *level.commands]
     if word in names:
         return word
@@ -69,7 +72,7 @@ def meant_name(level: Level, word: str) -> str:
 
 
 def begun_keyword(level: Level, word: str) -> str:
-    """The only kind of object whose word begins so, where no command is meant; or empty."""
+    """Return the object keyword that `word` uniquely abbreviates, or "" if there is none or a command matches."""
     if level.is_object is None or not word or meant_name(level, word):
         return ""
     found = [known for known in KEYWORDS if known.startswith(word)]
@@ -77,6 +80,6 @@ def begun_keyword(level: Level, word: str) -> str:
 
 
 def _is_subsequence(known: str, letters: str) -> bool:
-    """`cfg` for configure: the letters in order, the first one the same."""
+    """Return whether `letters` occur in order in `known` and share its first letter, like `cfg` and `configure`."""
     rest = iter(known)
     return len(letters) > 1 and known[0] == letters[0] and all(letter in rest for letter in letters)
