@@ -42,11 +42,11 @@ _FULL = (EDQUOT, EFBIG, EIO, ENOSPC)
 _GENERAL = "General"
 COMMON = (
     Option("output-as", ("--output-as",), "", REQUIRED, "FORMAT", section=_GENERAL),
-    Option("output-to", ("--output-to",), "write the answer to FILE (- is standard output)", REQUIRED, "FILE",
+    Option("output-to", ("--output-to",), "write the output to FILE (- is standard output)", REQUIRED, "FILE",
            section=_GENERAL),
-    Option("verbose", ("-V", "--verbose"), "accepted; the log of the daemons has the details", section=_GENERAL),
+    Option("verbose", ("-V", "--verbose"), "accepted for compatibility; see the daemon log for details", section=_GENERAL),
     Option("version", ("-$", "--version"), "print the version", section=_GENERAL),
-    Option("help", ("-?", "--help", "--help-all"), "this text", section=_GENERAL),
+    Option("help", ("-?", "--help", "--help-all"), "show this help", section=_GENERAL),
 )  # fmt: skip
 """Options that every tool accepts. A tool overrides one by defining an option with the same key."""
 
@@ -89,7 +89,7 @@ def _common(option: Option, formats: tuple[str, ...]) -> Option:
     if option.key != "output-as":
         return option
     listed = f"{', '.join(formats[:-1])} or {formats[-1]}" if formats[1:] else formats[0]
-    return Option(option.key, option.names, f"form of the answer: {listed}", option.value, option.metavar,
+    return Option(option.key, option.names, f"output format: {listed}", option.value, option.metavar,
                   option.section)  # fmt: skip
 
 
@@ -154,7 +154,7 @@ class ToolCall:
         Pacemaker ignores them silently, but the user may have meant them as option values.
         """
         if words and not self.given.has("quiet"):
-            self.warn(f"{self.tool.name}: warning: passed over, since it belongs to no option: {' '.join(words)}")
+            self.warn(f"{self.tool.name}: warning: ignoring arguments that belong to no option: {' '.join(words)}")
 
     def fail(self, rc: int, lines: tuple[str, ...]) -> int:
         """Report an error on standard error or in the XML output, and return the exit code."""
@@ -267,7 +267,7 @@ def _guarded(call: ToolCall, body: Callable[[ToolCall], int]) -> int:
     except KeyboardInterrupt:
         return INTERRUPTED
     except OSError as error:
-        sys.stderr.write(f"{call.tool.name}: cannot write the answer: {error.strerror}\n")
+        sys.stderr.write(f"{call.tool.name}: cannot write the output: {error.strerror}\n")
         return _write_no_more(exit_codes.CANNOT_CREATE)
     return code
 
@@ -290,7 +290,7 @@ def _carried_out(call: ToolCall, body: Callable[[ToolCall], int]) -> int:
         return call.fail(code, (f"{name}: {in_words(error)}",))
     except Exception as error:
         if is_about_characters(error):
-            return call.fail(exit_codes.DATA_ERROR, (f"{name}: what was given can't be used: {NO_TEXT}",))
+            return call.fail(exit_codes.DATA_ERROR, (f"{name}: invalid input: {NO_TEXT}",))
         if not isinstance(error, (CibError, ClientError)):
             raise
         return call.fail(error.rc, (f"{name}: {error.text}", *error.details))

@@ -62,5 +62,5 @@ def _is_of_node(given: Parsed) -> bool:
 
 def _refused(what: str) -> Failure:
     return Failure(
-        exit_codes.INSUFFICIENT_PRIVILEGES, f"{what} is not permitted in a bundle: enter this on a node of the cluster"
+        exit_codes.INSUFFICIENT_PRIVILEGES, f"{what} is not permitted in a bundle: run the command on a cluster node"
     )

@@ -51,8 +51,8 @@ def refuse_beside_the_node(backend: Backend, what: str) -> None:
         return
     is_shadow = os.path.exists(shadow_path(backend.name))
     if is_shadow or _node_runs():
-        where = f"the {'shadow copy' if is_shadow else 'file'} {backend.name}"
-        text = f"{what} acts on the machines of the cluster, but the commands work on {where}: nothing was done"
+        where = f"the {'shadow CIB' if is_shadow else 'file'} {backend.name}"
+        text = f"{what} affects the real cluster nodes, so it cannot be used with {where}: nothing was done"
         raise Failure(exit_codes.UNSAFE, text)
 
 

@@ -33,44 +33,49 @@ class Preference(msgspec.Struct, eq=False):
 
 _BOOLEAN = ("yes", "no")
 PREFERENCES = {
-    "editor": Preference("core.editor", "", (), "the program of edit; without it $EDITOR, else vi"),
-    "pager": Preference("core.pager", "", (), "shows what is longer than the screen; without it $PAGER, else less"),
-    "user": Preference("core.user", "", (), "the user whose access lists hold; for root and hacluster"),
+    "editor": Preference("core.editor", "", (), "editor for 'configure edit' (default: $EDITOR, or vi)"),
+    "pager": Preference("core.pager", "", (), "pager for long output (default: $PAGER, or less)"),
+    "user": Preference("core.user", "", (), "user whose ACLs apply (for root and hacluster only)"),
     "output": Preference(
-        "color.style", "color", ("plain", "color", "color-always", "uppercase"), "how answers are marked"
+        "color.style", "color", ("plain", "color", "color-always", "uppercase"), "highlighting style of the output"
     ),
     "colorscheme": Preference(
         "color.colorscheme",
         "yellow,normal,cyan,red,green,magenta",
         (),
-        "colours of keywords, ids, names of attributes, their values, references, scores",
+        "colours of keywords, ids, attribute names, attribute values, references and scores",
     ),
     "sort-elements": Preference(
-        "core.sort_elements", "yes", _BOOLEAN, "show objects by name, not in the order of the CIB"
+        "core.sort_elements", "yes", _BOOLEAN, "sort objects by name instead of showing them in CIB order"
     ),
-    "wait": Preference("core.wait", "no", _BOOLEAN, "wait for the cluster after each command that changes something"),
+    "wait": Preference("core.wait", "no", _BOOLEAN, "wait until the cluster is idle after each change"),
     "check-frequency": Preference(
         "core.check_frequency",
         "always",
         ("always", "on-verify", "never"),
-        "when agents are asked about parameters: at each line of a dialog, when verifying, never",
+        "when to check resource parameters against the agent's metadata",
     ),
     "check-mode": Preference(
-        "core.check_mode", "strict", ("strict", "relaxed"), "whether what agents find wrong keeps from committing"
+        "core.check_mode", "strict", ("strict", "relaxed"), "whether errors in agent parameters prevent a commit"
     ),
     "skill-level": Preference(
-        "core.skill_level", "expert", ("operator", "administrator", "expert"), "which commands are allowed"
+        "core.skill_level",
+        "expert",
+        ("operator", "administrator", "expert"),
+        "restrict the commands that are available",
     ),
     "manage-children": Preference(
         "core.manage_children",
         "ask",
         ("ask", "always", "never"),
-        "whether meta attributes of members that contradict their group's are removed",
+        "whether to remove members' meta attributes that conflict with their group's",
     ),
     "obscure-pattern": Preference(
-        "core.obscure_pattern", "", (), "names whose values are masked, as 'passw* | ip'; without it those of secrets"
+        "core.obscure_pattern", "", (), "patterns of parameter names whose values are masked, such as 'passw* | ip'"
     ),
-    "add-quotes": Preference("core.add_quotes", "yes", _BOOLEAN, "keep arguments with blanks together"),
+    "add-quotes": Preference(
+        "core.add_quotes", "yes", _BOOLEAN, "treat a command-line argument that contains spaces as one word"
+    ),
 }
 """All preferences, keyed by their names in `crm options`."""
 
@@ -96,7 +101,7 @@ def checked(name: str, value: str) -> str:
     if name == "colorscheme":
         given = value.split(",")
         if len(given) != len(PREFERENCES[name].default.split(",")) or not set(given) <= set(COLOURS):
-            raise ValueError(f"{name}: expected six colours with commas between, of {', '.join(COLOURS)}")
+            raise ValueError(f"{name}: expected six comma-separated colours from {', '.join(COLOURS)}")
     return value
 
 
@@ -133,7 +138,7 @@ def distrusted(path: str) -> str:
     place = open_to_others(path)
     if not place:
         return ""
-    return f"{path} is not used: everybody can write {place}; look through it, then: chmod go-w {place}"
+    return f"{path} is ignored because {place} is world-writable; check its contents, then run: chmod go-w {place}"
 
 
 def load() -> tuple[dict[str, str], list[str]]:

@@ -12,29 +12,29 @@ _VALUES = {
     "boolean": "true or false",
     "duration": "a duration: 30s, 5min, 1h (a bare number is seconds)",
     "timeout": "a duration: 30s, 5min, 1h (a bare number is seconds)",
-    "score": "a score: a whole number, INFINITY or -INFINITY",
-    "integer": "a whole number",
-    "nonnegative_integer": "a whole number, 0 or more",
-    "port": "the number of a port",
+    "score": "a score: an integer, INFINITY or -INFINITY",
+    "integer": "an integer",
+    "nonnegative_integer": "an integer, 0 or greater",
+    "port": "a port number",
     "percentage": "a percentage, such as 80%",
     "time_of_day": "a time such as 04:00, or never",
 }
 _PLACES = (
-    ("an option of the cluster", CLUSTER_OPTIONS, ("crm configure property {}=VALUE",)),
+    ("a cluster property", CLUSTER_OPTIONS, ("crm configure property {}=VALUE",)),
     (
-        "a meta attribute of resources",
+        "a resource meta attribute",
         (*RESOURCE_META, *CLONE_META, *GROUP_META, *DEVICE_META),
         ("crm resource meta RSC set {} VALUE", "crm configure rsc_defaults {}=VALUE"),
     ),
     (
-        "an attribute of operations",
+        "an operation attribute",
         tuple(each for each in OPERATION_ATTRIBUTES if each.name not in NO_DEFAULTS),
-        ("crm configure primitive … op monitor interval=10s {}=VALUE", "crm configure op_defaults {}=VALUE"),
+        ("crm configure primitive RSC AGENT op monitor interval=10s {}=VALUE", "crm configure op_defaults {}=VALUE"),
     ),
     (
-        "an attribute of operations",
+        "an operation attribute",
         tuple(each for each in OPERATION_ATTRIBUTES if each.name in NO_DEFAULTS),
-        ("crm configure primitive … op monitor … {}=VALUE",),
+        ("crm configure primitive RSC AGENT op monitor {}=VALUE",),
     ),
 )
 
@@ -63,6 +63,6 @@ def _about(setting: Setting, name: str, what: str, ways: tuple[str, ...]) -> str
     lines += [f"Default: {setting.default}"] if setting.default else []
     others = [other for other in setting.names if other != name]
     lines += [f"Also called: {', '.join(others)}"] if others else []
-    lines += ["", "The cluster writes it itself."] if setting.generated else ["", "Set it:"]
-    lines += [] if setting.generated else [f"    {way.replace('{}', name)}" for way in ways]
+    lines += ["", "The cluster sets this value automatically."] if setting.generated else ["", "Syntax:"]
+    lines += [] if setting.generated else [f"  {way.replace('{}', name)}" for way in ways]
     return "\n".join(lines) + "\n"

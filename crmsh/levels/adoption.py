@@ -28,14 +28,14 @@ BACK = "--back"
 _JOINS_S_MAX = 180.0
 _LOOK_S = 0.5
 _DIFFERENT = """\
-what is different from then on:
-  the nodes speak by /etc/ha.d/ha.cf (UDP port 694) in the place of corosync.conf
-  a node that fails is noticed after deadtime there
-  failures that were counted so far are forgotten"""
+differences after the migration:
+  the nodes communicate as configured in /etc/ha.d/ha.cf (UDP port 694) instead of corosync.conf
+  a node failure is detected after the deadtime set in ha.cf
+  existing fail counts are cleared"""
 _DIFFERENT_ON_COROSYNC = """\
-what is different from then on:
-  Corosync runs on as it is; beside it the nodes speak by TCP port 694
-  failures that were counted so far are forgotten"""
+differences after the migration:
+  Corosync keeps running unchanged, and the nodes also use TCP port 694
+  existing fail counts are cleared"""
 
 
 @with_answers
@@ -53,7 +53,10 @@ def adopt(session: ShellSession, arguments: list[str]) -> None:
         return
     if heartbeat_here.runs():
         if KEEP in arguments:
-            raise CommandError(f"adopt: {KEEP}: this is a cluster of Heartbeat; 'crm cluster engine' changes it later")
+            raise CommandError(
+                f"adopt: {KEEP} does not apply to a Heartbeat cluster; to switch to Corosync after the "
+                "migration, run 'crm cluster engine corosync'"
+            )
         classic_adoption.adopt(session)
         return
     theirs = told(lambda: from_pacemaker.look(keeps_corosync=KEEP in arguments))
@@ -62,21 +65,21 @@ def adopt(session: ShellSession, arguments: list[str]) -> None:
     if session.dry_run:
         return
     has_person(session)
-    if not session.confirm("Let this machine go over to Pacekeeper now? Its services run on"):
-        raise CommandError("nothing was done: say yes, or use -y")
+    if not session.confirm("Migrate this node to Pacekeeper now? Its resources keep running"):
+        raise CommandError("nothing was done: confirm at the prompt, or use -y")
     left = told(lambda: from_pacemaker.adopt(theirs, NodeDirectories.from_environment(), session.info))
     wait_until_it_answers(session)
     _bring_tickets(session, left)
     if theirs.keeps_corosync:
         _wait_for_configuration(session)
-    session.info(f"{_here()} has come over")
+    session.info(f"{_here()} has been migrated to Pacekeeper")
     if theirs.others:
         session.info(
-            f"now the same command on {', then on '.join(theirs.others)}: until all have come, nothing is "
-            "started, stopped or fenced"
+            f"now run the same command on {', then on '.join(theirs.others)}; nothing is started, "
+            "stopped or fenced until all nodes are migrated"
         )
     else:
-        session.info("all nodes have come: look at 'crm status', then let the cluster work by 'crm maintenance off'")
+        session.info("all nodes are migrated: check 'crm status', then run 'crm maintenance off'")
 
 
 def _bring_tickets(session: ShellSession, left: Document) -> None:
@@ -96,7 +99,10 @@ def _bring_tickets(session: ShellSession, left: Document) -> None:
             why = error.text
         if time.monotonic() > until:
             grants = tuple(f"  crm site ticket grant {name}" for name in handed_tickets.granted(left))
-            text = f"{_here()} has come over, but not its tickets ({why}): look at them before the maintenance ends"
+            text = (
+                f"{_here()} has been migrated, but its tickets could not be transferred ({why}): check them "
+                "before you end maintenance mode"
+            )
             raise CommandError(text, grants)
         time.sleep(_LOOK_S)
 
@@ -109,7 +115,7 @@ def _wait_for_configuration(session: ShellSession) -> None:
     until = time.monotonic() + _JOINS_S_MAX
     while not session.backend.client().state().dc:
         if time.monotonic() > until:
-            raise CommandError(f"{_here()} has come over, but has no DC: 'heartbeat status' says why")
+            raise CommandError(f"{_here()} has been migrated, but has no DC: run 'heartbeat status' for the reason")
         time.sleep(_LOOK_S)
 
 
@@ -123,7 +129,7 @@ def _tell_what_changes(session: ShellSession, theirs: Theirs) -> None:
     reports = verify_cib(document)
     errors = tuple(f"  {each.sentence()}" for each in reports if each.code.startswith("schema."))
     if errors:
-        raise CommandError("the configuration has errors, so it can't be taken over; nothing was changed", errors)
+        raise CommandError("cannot migrate because the configuration has errors; nothing was changed", errors)
     root = Document.from_bytes(document).root
     counts = {
         "nodes": len(root.findall("configuration/nodes/node")),
@@ -131,18 +137,18 @@ def _tell_what_changes(session: ShellSession, theirs: Theirs) -> None:
         "fencing devices": len([each for each in root.iter("primitive") if each.get("class") == "stonith"]),
         "constraints": len(root.findall("configuration/constraints/*")),
     }
-    session.out("taken over as they are: " + ", ".join(f"{count} {what}" for what, count in counts.items()))
+    session.out("migrated unchanged: " + ", ".join(f"{count} {what}" for what, count in counts.items()))
     for what, names in {
         "secrets of this node": [*theirs.secrets],
-        "tickets that are granted": handed_tickets.granted(theirs.document),
-        "for the unit heartbeat": theirs.settings.lines(),
+        "granted tickets": handed_tickets.granted(theirs.document),
+        "settings for heartbeat.service": theirs.settings.lines(),
     }.items():
         if names:
             session.out(f"{what}: {', '.join(names)}")
     doubts = [each.sentence() for each in (*reports, *check_units(root))]
     doubts += [*cib_secrets.missing(theirs.document, theirs.secrets), *theirs.settings.left]
     of_votes = () if theirs.keeps_corosync else theirs.corosync.of_votes
-    doubts += [f"corosync.conf: {name} does not come along: each node has one vote" for name in of_votes]
+    doubts += [f"corosync.conf: {name} is not migrated: each node has one vote" for name in of_votes]
     for sentence in doubts:
         session.warning(sentence)
     session.out(_DIFFERENT_ON_COROSYNC if theirs.keeps_corosync else _DIFFERENT)
@@ -155,12 +161,12 @@ def _give_back(session: ShellSession) -> None:
     keeps_corosync = status.engine == "corosync"
     theirs = "Pacemaker" if keeps_corosync else "Corosync and Pacemaker"
     if session.dry_run:
-        session.out(f"{_here()} would go back to {theirs}, while its services run on")
+        session.out(f"{_here()} would be rolled back to {theirs} without stopping its resources")
         set_property(session.backend, "maintenance-mode", "true")
         return
     has_person(session)
-    if not session.confirm(f"Let this machine go back to {theirs}? Its services run on"):
-        raise CommandError("nothing was done: say yes, or use -y")
+    if not session.confirm(f"Roll this node back to {theirs}? Its resources keep running"):
+        raise CommandError("nothing was done: confirm at the prompt, or use -y")
     # Force the write: on a shared Corosync ring, the last Pacekeeper nodes have quorum but are not a majority.
     set_property(session.backend, "maintenance-mode", "true", force=keeps_corosync)
     if keeps_corosync:
@@ -168,14 +174,14 @@ def _give_back(session: ShellSession) -> None:
         session.backend.apply(own_marks.marking(Document.from_bytes(session.backend.read()), [me]), force=True)
     wait_until_idle(session)
     # Check again: every node that is still a member after the mark was written has received it.
-    _refuse_going_back(session, "it is in maintenance mode, and runs on")
+    _refuse_going_back(session, "it keeps running in maintenance mode")
     ours = Document.from_bytes(session.backend.read())
     if requests := handed_tickets.merging(handed_tickets.marking(handed_tickets.marks(ours))):
         session.backend.apply(requests)
     staying = told(lambda: from_pacemaker.give_back(ours, directories, session.info, keeps_corosync=keeps_corosync))
     if staying:
-        session.info(f"now the same command on {', then on '.join(staying)}: until then Pacemaker starts nothing")
-    session.info(f"{_here()} belongs to Pacemaker again. When all nodes do, end its maintenance mode:")
+        session.info(f"now run the same command on {', then on '.join(staying)}; until then Pacemaker starts nothing")
+    session.info(f"{_here()} runs Pacemaker again. When all nodes are rolled back, end maintenance mode:")
     session.info("  crm_attribute --type crm_config --name maintenance-mode --update false")
 
 
@@ -186,5 +192,5 @@ def _refuse_going_back(session: ShellSession, outcome: str) -> Status:
     against = told(lambda: list(from_pacemaker.against_going_back(ours, status, NodeDirectories.from_environment())))
     if against:
         lines = tuple(f"  {each.text}: {each.remedy}" for each in against)
-        raise CommandError(f"this node can't go back to Pacemaker; {outcome}", lines)
+        raise CommandError(f"cannot roll this node back to Pacemaker; {outcome}", lines)
     return status

@@ -50,7 +50,7 @@ def examine_agent(session: ShellSession, arguments: list[str]) -> None:
     except ValueError as error:
         raise CommandError(str(error)) from None
     if agent.standard != "ocf":
-        raise CommandError(f"'{arguments[0]}' is no OCF agent, and others have no such rules")
+        raise CommandError(f"'{arguments[0]}' is not an OCF agent; only OCF agents can be tested")
     name = AgentName(agent.standard, agent.provider, agent.type)
     steps = wrong = advice = 0
     for finding in try_agent(name, os.path.abspath(file) if file else "", named_values(arguments[1:])):
@@ -60,8 +60,8 @@ def examine_agent(session: ShellSession, arguments: list[str]) -> None:
         verdict = "right" if finding.good else f"{'advice' if finding.is_advice else 'wrong'}: {finding.said}"
         session.out(f"{finding.what}: {verdict}")
     if wrong:
-        raise CommandError(f"{agent.type} is not ready for a cluster: {wrong} of {steps} checks found something wrong")
-    session.out(f"{agent.type} passed all {steps} checks" + (f", with advice in {advice}" if advice else ""))
+        raise CommandError(f"{agent.type} is not ready for a cluster: {wrong} of {steps} checks failed")
+    session.out(f"{agent.type} passed all {steps} checks" + (f", {advice} of them with advice" if advice else ""))
 
 
 def validate_resource(session: ShellSession, arguments: list[str]) -> None:
@@ -76,7 +76,8 @@ def act(session: ShellSession, arguments: list[str]) -> None:
     data = session.backend.read()
     if not _is_left_alone(data, name) and not session.force:
         raise CommandError(
-            f"'{name}' is not in maintenance, so that the cluster would interfere: 'crm maintenance on {name}' first"
+            f"'{name}' is not in maintenance mode, so the cluster would interfere: run 'crm maintenance "
+            f"on {name}' first"
         )
     operation = operation_of(data, name, action, os.uname().nodename)
     _tell(session, action, operation, ask_agent(operation))
@@ -104,4 +105,4 @@ def try_resources(session: ShellSession, arguments: list[str]) -> None:
                 session.out(f"{ran.node}: {name} {step.removeprefix('--force-')}: {'right' if good else wrong}")
                 failed = failed or not good
     if failed:
-        raise CommandError("something did not work")
+        raise CommandError("the resource test failed: see the results above")

@@ -25,10 +25,10 @@ def test(session: ShellSession, arguments: list[str]) -> None:
     given = arguments[1] if len(arguments) > 1 else ""
     kind = next((each for each in KINDS if given == each or (not given and each in chosen[0].kinds)), None)
     if kind is None:
-        raise CommandError(f"'{given}' is no kind of event: expected {', '.join(KINDS)}{did_you_mean(given, KINDS)}")
+        raise CommandError(f"unknown event type '{given}': expected {', '.join(KINDS)}{did_you_mean(given, KINDS)}")
     event = example_event(kind, os.uname().nodename)
     if not chosen[0].wants(event) and kind not in chosen[0].kinds:
-        session.warning(f"the cluster does not tell '{chosen[0].id}' of {kind} events: {_why_not(chosen[0], kind)}")
+        session.warning(f"the cluster does not send {kind} events to '{chosen[0].id}': {_why_not(chosen[0], kind)}")
     failed = [alert for number, alert in enumerate(chosen, 1) if not _told(session, alert, event, number)]
     if failed:
         raise CommandError(f"{len(failed)} of {len(chosen)} runs of '{chosen[0].id}' failed")
@@ -36,11 +36,11 @@ def test(session: ShellSession, arguments: list[str]) -> None:
 
 def _why_not(alert: AlertTarget, kind: Kind) -> str:
     if kind in OWN_KINDS:
-        return f"that takes the meta attribute {OWN_KINDS[kind]}=true"
+        return f"they require the meta attribute {OWN_KINDS[kind]}=true"
     if alert.kinds.issubset(OWN_KINDS):  # a select clause always includes one of Pacemaker's event types
         only = " or ".join(f"{name}=only" for own, name in OWN_KINDS.items() if own in alert.kinds)
-        return f"its meta attribute {only} leaves them out"
-    return "its select leaves them out"
+        return f"its meta attribute {only} excludes them"
+    return "its select clause excludes them"
 
 
 def _told(session: ShellSession, alert: AlertTarget, event: AlertEvent, number: int) -> bool:
@@ -63,9 +63,9 @@ def _complete(session: ShellSession, before: list[str], text: str) -> list[Compl
 
 LEVEL = Level(
     name="alert",
-    summary="programs that are told what happens",
+    summary="test alert agents",
     commands=commands(
-        Command("test", test, f"test ID [{'|'.join(KINDS)}]", "run an alert here with an example of an event",
+        Command("test", test, f"test ID [{'|'.join(KINDS)}]", "run an alert agent on this node with a sample event",
                 minimum=1, maximum=2, complete=_complete, example="test mail fencing"),
     ),
 )  # fmt: skip

@@ -16,8 +16,8 @@ def weak_bond(session: ShellSession, arguments: list[str]) -> None:
     """Place resources together without making them depend on each other."""
     made = make_weak_bond(session.copy, arguments, lambda question: session.confirm(question, True))
     if made is None:
-        raise CommandError("nothing was made")
-    session.info(f"colocation {made[0]} and dummy resource {made[1]} were made")
+        raise CommandError("nothing was created")
+    session.info(f"created colocation {made[0]} and dummy resource {made[1]}")
 
 
 def leave(session: ShellSession) -> None:
@@ -28,12 +28,12 @@ def leave(session: ShellSession) -> None:
 
 LEVEL = Level(
     name="assist",
-    summary="several changes at once that are easily got wrong",
+    summary="helpers for multi-step configuration changes",
     commands=commands(
-        Command("template", template, "template PRIMITIVE…", "make a template of what primitives have in common",
+        Command("template", template, "template PRIMITIVE…", "move the common settings of primitives into a template",
                 minimum=1, arguments=("primitive",), repeat=True, example="template web1 web2"),
         Command("weak-bond", weak_bond, "weak-bond RSC RSC…",
-                "place resources together, without one stopping when another fails", aliases=("weak_bond",), minimum=2,
+                "colocate resources without making them depend on each other", aliases=("weak_bond",), minimum=2,
                 arguments=("resource",), repeat=True, example="weak-bond web cache"),
     ),
     on_leave=leave,

@@ -45,7 +45,7 @@ def _to_be_lost(session: ShellSession, name: str) -> Path:
     A dry run may do that only to its own temporary copies.
     """
     if session.dry_run and name not in (*session.own_shadows, *session.own_shadows.values()):
-        raise CommandError(f"--dry-run: the shadow CIB '{name}' stays as it is")
+        raise CommandError(f"--dry-run: the shadow CIB '{name}' was not changed")
     return _existing(session, name)
 
 
@@ -63,11 +63,11 @@ def _switch(session: ShellSession, name: str) -> None:
 def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False) -> None:
     """Write a shadow CIB and switch to it. With `is_own`, it is deleted when the session ends."""
     if not name or name == LIVE or "/" in name:
-        raise CommandError(f"'{name}' can't be the name of a shadow CIB: expected one without '/', and not '{LIVE}'")
+        raise CommandError(f"invalid shadow CIB name '{name}': it must not be empty, contain '/' or be '{LIVE}'")
     try:
         make_shadow_directory()
     except OSError as error:
-        raise CommandError(f"cannot make {shadow_path(name).parent}: {error.strerror}") from None
+        raise CommandError(f"cannot create {shadow_path(name).parent}: {error.strerror}") from None
     if is_own or session.dry_run:
         session.own_shadows.setdefault(name, f"{name}-{secrets.token_hex(4)}")
     file_backend(str(shadow_path(session.own_shadows.get(name, name)))).write(data)
@@ -82,7 +82,7 @@ def new(session: ShellSession, arguments: list[str]) -> None:
     """
     words = [word for word in arguments if word not in ("withstatus", "empty", *FORCE_WORDS)]
     if len(words) > 1:
-        raise CommandError(f"new: '{words[1]}' is too much: expected one name, force, empty")
+        raise CommandError(f"new: unexpected argument '{words[1]}': expected one name, 'force' or 'empty'")
     name, is_own = words[0] if words else UNNAMED, not words and not session.is_single
     force = session.force or any(word in FORCE_WORDS for word in arguments)
     if not is_own and shadow_path(session.own_shadows.get(name, name)).exists() and not force:
@@ -110,7 +110,7 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
     """Remove shadow copies."""
     for name in arguments:
         if session.backend.name == session.own_shadows.get(name, name):
-            raise CommandError(f"'{name}' is in use: 'cib use live' first")
+            raise CommandError(f"'{name}' is in use: run 'cib use live' first")
         _to_be_lost(session, name).unlink()
 
 
@@ -177,11 +177,13 @@ def divergences(session: ShellSession, arguments: list[str]) -> None:
         when = datetime.fromtimestamp(each.kept_at, UTC).astimezone().strftime("%Y-%m-%d %H:%M:%S")
         # A manually edited or corrupt file has no version.
         version = f"version {'.'.join(map(str, each.version))}, " if any(each.version) else ""
-        session.out(f"{each.path}: {version}kept {when}: {each.reason}")
+        session.out(f"{each.path}: {version}saved {when}: {each.reason}")
     if not kept:
-        session.info("nothing was kept aside on this node; other nodes have lists of their own")
+        session.info("this node has no conflicting copies of the configuration; other nodes keep their own")
         return
-    session.info("compare one: 'cib import FILE NAME', then 'cib diff'; restore it: 'cib commit NAME'")
+    session.info(
+        "to compare a version, run 'cib import FILE NAME' and 'cib diff'; to restore it, run 'cib commit NAME'"
+    )
 
 
 def archives(session: ShellSession, arguments: list[str]) -> None:
@@ -193,14 +195,16 @@ def archives(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"cannot read the earlier versions in {directory}: {error.strerror}") from None
     for each in found[: _count(arguments)]:
         session.out(f"{each.path}: version {each.version}{', written ' if each.written else ''}{each.written}")
-    session.info("compare one: 'cib import FILE NAME', then 'cib diff'; restore it: 'cib commit NAME'")
+    session.info(
+        "to compare a version, run 'cib import FILE NAME' and 'cib diff'; to restore it, run 'cib commit NAME'"
+    )
 
 
 def _count(arguments: list[str]) -> int:
     if not arguments:
         return ARCHIVES_SHOWN
     if not is_number(arguments[0]) or not int(arguments[0]):
-        raise CommandError(f"'{arguments[0]}' is no number of versions: expected 1 or more")
+        raise CommandError(f"invalid number of versions '{arguments[0]}': expected 1 or more")
     return int(arguments[0])
 
 
@@ -213,24 +217,24 @@ def import_file(session: ShellSession, arguments: list[str]) -> None:
 
 LEVEL = Level(
     name="cib",
-    summary="shadow copies of the configuration",
+    summary="manage shadow CIBs (trial copies of the configuration)",
     commands=commands(
-        Command("new", new, "new [NAME] [force] [empty]", "make a shadow copy and use it", example="new trial"),
-        Command("use", use, "use [NAME|live]", "work on a shadow copy", maximum=2, arguments=("shadow",),
+        Command("new", new, "new [NAME] [force] [empty]", "create a shadow CIB and switch to it", example="new trial"),
+        Command("use", use, "use [NAME|live]", "switch to a shadow CIB or the live CIB", maximum=2, arguments=("shadow",),
                 example="use trial"),
-        Command("list", list_names, "list", "the shadow copies", maximum=0),
-        Command("delete", delete, "delete NAME…", "remove shadow copies", minimum=1, arguments=("shadow",),
+        Command("list", list_names, "list", "list the shadow CIBs", maximum=0),
+        Command("delete", delete, "delete NAME…", "delete shadow CIBs", minimum=1, arguments=("shadow",),
                 repeat=True, example="delete trial"),
-        Command("reset", reset, "reset [NAME]", "copy the live CIB into it", maximum=1, arguments=("shadow",),
+        Command("reset", reset, "reset [NAME]", "overwrite a shadow CIB with the live CIB", maximum=1, arguments=("shadow",),
                 example="reset trial"),
-        Command("commit", commit, "commit [NAME]", "write it to the cluster", maximum=1, arguments=("shadow",),
+        Command("commit", commit, "commit [NAME]", "apply a shadow CIB to the cluster", maximum=1, arguments=("shadow",),
                 example="commit trial"),
-        Command("diff", diff, "diff", "difference to the live CIB", maximum=0),
-        Command("divergences", divergences, "divergences", "configurations of this node that were kept aside",
+        Command("diff", diff, "diff", "compare the current shadow CIB with the live CIB", maximum=0),
+        Command("divergences", divergences, "divergences", "list this node's conflicting copies of the configuration",
                 maximum=0),
-        Command("archives", archives, "archives [COUNT]", "earlier configurations of this node", maximum=1,
+        Command("archives", archives, "archives [COUNT]", "list this node's earlier configurations", maximum=1,
                 example="archives 20"),
-        Command("import", import_file, "import FILE [NAME]", "a document in a file as shadow copy", minimum=1,
+        Command("import", import_file, "import FILE [NAME]", "create a shadow CIB from a file", minimum=1,
                 maximum=2, arguments=("file",), example="import /var/lib/pacekeeper/cib/cib-12.raw earlier"),
     ),
     below={"cibstatus": "crmsh.levels.cibstatus"},

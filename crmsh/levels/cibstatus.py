@@ -71,13 +71,13 @@ def save(session: ShellSession, arguments: list[str]) -> None:
     name = arguments[0] if arguments else status.origin
     target = _place(session, name)
     if name == "live" or not isinstance(target, FileBackend):
-        raise CommandError("save: the status in force is not written over: name a file, or shadow:NAME")
+        raise CommandError("save: cannot overwrite the live status: specify a file or shadow:NAME")
     try:
         base = parse_xml(target.read())
     except BackendError:
         base = session.copy.cib
     except MalformedXml as error:
-        raise CommandError(f"{name} is there and is no CIB, so that it is not written over: {error}") from None
+        raise CommandError(f"{name} exists and is not a CIB, so it was not overwritten: {error}") from None
     target.write(status.under(base))
 
 
@@ -152,10 +152,12 @@ def _result(words: list[str], nodes: list[str]) -> tuple[int, str]:
             node = word
         else:
             known = [*EXIT_CODES, *STATUSES, *nodes]
-            raise CommandError(f"op: '{word}' is no result, no status and no node{did_you_mean(word, known)}")
+            raise CommandError(
+                f"op: '{word}' is not an exit code, an operation status or a node{did_you_mean(word, known)}"
+            )
     counts = STATUSES[status] if status != "done" else rc
     if counts is None:
-        raise CommandError(f"op: the result is missing: a number, or {', '.join(EXIT_CODES)}")
+        raise CommandError(f"op: the result is missing: expected a number or one of {', '.join(EXIT_CODES)}")
     return counts, node
 
 
@@ -178,8 +180,8 @@ def _first_monitor_ms(session: ShellSession, resource: str) -> int:
 def _active(session: ShellSession, resource: str) -> str:
     found = active_nodes(parse_xml(_copy(session).document), resource)
     if len(found) != 1:
-        where = f"runs on {', '.join(found)}" if found else "runs nowhere"
-        raise CommandError(f"op: name the node: '{resource}' {where}")
+        where = f"runs on {', '.join(found)}" if found else "is not running"
+        raise CommandError(f"op: specify a node, because '{resource}' {where}")
     return found[0]
 
 
@@ -213,7 +215,7 @@ def _simulate(session: ShellSession, how: str, arguments: list[str]) -> None:
         if word in ("scores", "utilization"):
             options.append(f"--show-{word}")
         elif word != "nograph" and word.strip("v"):
-            raise CommandError(f"unknown word '{word}': expected scores, utilization, nograph")
+            raise CommandError(f"unknown argument '{word}': expected scores, utilization, nograph")
     # Use an in-memory file, so that nothing is left behind if the shell is killed.
     with open(os.memfd_create("cib.xml"), "wb") as file:
         file.write(_copy(session).document)
@@ -221,7 +223,7 @@ def _simulate(session: ShellSession, how: str, arguments: list[str]) -> None:
         with redirect_stdout(session.out_stream), redirect_stderr(session.err_stream):
             code = crm_simulate.main([*options, "--xml-file", f"/proc/self/fd/{file.fileno()}"])
     if code:
-        raise CommandError("the simulation did not come to its end", rc=code)
+        raise CommandError("the simulation did not complete", rc=code)
 
 
 def _complete_operation(session: ShellSession, before: list[str], text: str) -> list[Completion]:
@@ -233,28 +235,28 @@ def _complete_operation(session: ShellSession, before: list[str], text: str) -> 
 _SHOWN = "scores|utilization|nograph"
 LEVEL = Level(
     name="cibstatus",
-    summary="a copy of the cluster's status, to try out what would happen",
+    summary="simulate failures on a copy of the cluster status",
     commands=commands(
-        Command("load", load, "load {FILE|shadow:NAME|live}", "take the status from there, drop all changes", minimum=1,
+        Command("load", load, "load {FILE|shadow:NAME|live}", "load a status and discard all changes", minimum=1,
                 maximum=1, arguments=("file",), example="load pe-input-7.bz2"),
-        Command("save", save, "save [FILE|shadow:NAME]", "write the status into a file", maximum=1,
+        Command("save", save, "save [FILE|shadow:NAME]", "save the status to a file", maximum=1,
                 arguments=("file",), example="save /tmp/node-lost.xml"),
-        Command("origin", origin, "origin", "where the status was read", maximum=0, example="origin"),
-        Command("show", show, "show [changed]", "the status as XML, or the changes in it", maximum=1,
+        Command("origin", origin, "origin", "show where the status was loaded from", maximum=0, example="origin"),
+        Command("show", show, "show [changed]", "show the status as XML, or the changes made to it", maximum=1,
                 arguments=("changed",), example="show changed"),
-        Command("quorum", quorum, "quorum {true|false}", "say whether there is quorum", minimum=1, maximum=1,
+        Command("quorum", quorum, "quorum {true|false}", "simulate gaining or losing quorum", minimum=1, maximum=1,
                 arguments=("true|false",), example="quorum false"),
-        Command("node", node, f"node NODE {{{'|'.join(NODE_STATES)}}}", "say that a node is there, is gone or failed",
+        Command("node", node, f"node NODE {{{'|'.join(NODE_STATES)}}}", "simulate a node joining, leaving or failing",
                 minimum=2, maximum=2, arguments=("node", "|".join(NODE_STATES)), example="node alpha unclean"),
-        Command("ticket", ticket, f"ticket TICKET {{{'|'.join(TICKET_STATES)}}}", "say what became of a ticket",
+        Command("ticket", ticket, f"ticket TICKET {{{'|'.join(TICKET_STATES)}}}", "simulate a change of a ticket's state",
                 minimum=2, maximum=2, arguments=("", "|".join(TICKET_STATES)), example="ticket db-owner revoke"),
         Command("op", operation, "op OPERATION[:INTERVAL] RSC RESULT [STATUS] [NODE]",
-                "say that an operation had a result", minimum=3, maximum=5, complete=_complete_operation,
+                "simulate the result of an operation", minimum=3, maximum=5, complete=_complete_operation,
                 example="op monitor web not_running done alpha"),
-        Command("run", run, "run [scores] [utilization]", "what the cluster would do", arguments=(_SHOWN,),
+        Command("run", run, "run [scores] [utilization]", "show what the cluster would do", arguments=(_SHOWN,),
                 repeat=True, example="run scores"),
         Command("simulate", simulate, "simulate [scores] [utilization]",
-                "what the cluster would do, step by step, and the status after it", arguments=(_SHOWN,), repeat=True,
+                "show each action and the resulting status", arguments=(_SHOWN,), repeat=True,
                 example="simulate"),
     ),
 )  # fmt: skip

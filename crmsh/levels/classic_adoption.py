@@ -17,9 +17,9 @@ from manage.configuration.units_check import check_units
 from manage.status.activity import running_on
 
 _DIFFERENT = """\
-what is different from then on:
-  services are watched, and started again when they fail
-  'crm configure' changes the configuration, and haresources is not read any more"""
+differences after the migration:
+  resources are monitored, and restarted when they fail
+  use 'crm configure' to change the configuration; haresources is no longer read"""
 
 
 def adopt(session: ShellSession) -> None:
@@ -38,16 +38,18 @@ def adopt(session: ShellSession) -> None:
     if session.dry_run:
         return
     has_person(session)
-    if not session.confirm("Let this machine go over to Pacekeeper now? Its services run on"):
-        raise CommandError("nothing was done: say yes, or use -y")
+    if not session.confirm("Migrate this node to Pacekeeper now? Its resources keep running"):
+        raise CommandError("nothing was done: confirm at the prompt, or use -y")
     told(lambda: from_heartbeat.adopt(classic, directories, session.info))
     wait_until_it_answers(session)
-    session.info(f"{os.uname().nodename} has come over")
+    session.info(f"{os.uname().nodename} has been migrated to Pacekeeper")
     if classic.active:
         names = ", then on ".join(classic.active)
-        session.info(f"now the same command on {names}: until all have come, nothing is started, stopped or fenced")
+        session.info(
+            f"now run the same command on {names}; nothing is started, stopped or fenced until all nodes are migrated"
+        )
     else:
-        session.info("look at 'crm status', then let the cluster work by 'crm maintenance off'")
+        session.info("check 'crm status', then run 'crm maintenance off'")
 
 
 def _refuse_alone(session: ShellSession, classic: from_heartbeat.Classic) -> None:
@@ -58,8 +60,14 @@ def _refuse_alone(session: ShellSession, classic: from_heartbeat.Classic) -> Non
     if not classic.runs(here=True) or classic.is_begun or not classic.others or session.force:
         return
     names = ", ".join(classic.others)
-    text = f"neither Heartbeat nor Pacekeeper answers on {names}; nothing was changed"
-    raise CommandError(text, (f"  if {names} came over already, see why with 'heartbeat status' there; if off: -F",))
+    text = f"neither Heartbeat nor Pacekeeper responds on {names}; nothing was changed"
+    raise CommandError(
+        text,
+        (
+            f"  If you already migrated {names}, run 'heartbeat status' there. Use -F only if the other nodes "
+            "are powered off.",
+        ),
+    )
 
 
 def give_back(session: ShellSession) -> None:
@@ -69,24 +77,31 @@ def give_back(session: ShellSession) -> None:
     members = list(session.backend.client().state().members)
     busy = [name for name in members if running_on(cib, name)]
     if others := [name for name in busy if name != here]:
-        text = f"services run on {', '.join(others)}, and Heartbeat here would start them as well"
-        what = "'crm resource move' them to one node first" if here in busy else f"begin on {others[0]}"
+        text = f"resources are running on {', '.join(others)}, and Heartbeat would also start them on this node"
+        what = (
+            ("first move them all to one node with 'crm resource move'")
+            if here in busy
+            else f"roll back {others[0]} first"
+        )
         raise CommandError(text, (f"  {what}",))
     directories = NodeDirectories.from_environment()
     left = [name for name in members if name != here]
     if left and from_heartbeat.will_fence(directories):
-        session.warning(f"ha.cf has stonith lines: Heartbeat here resets {', '.join(left)}, which it does not hear")
+        session.warning(
+            f"ha.cf has stonith lines: Heartbeat on this node will fence {', '.join(left)}, because it "
+            "cannot communicate with Pacekeeper"
+        )
     if session.dry_run:
-        session.out(f"{here} would go back to Heartbeat and to the files that it had, while its services run on")
+        session.out(f"{here} would be rolled back to Heartbeat and its original files without stopping its resources")
         set_property(session.backend, "maintenance-mode", "true")
         return
     has_person(session)
-    if not session.confirm("Let this machine go back to Heartbeat, with the files that it had? Its services run on"):
-        raise CommandError("nothing was done: say yes, or use -y")
+    if not session.confirm("Roll this node back to Heartbeat and its original files? Its resources keep running"):
+        raise CommandError("nothing was done: confirm at the prompt, or use -y")
     set_property(session.backend, "maintenance-mode", "true")
     wait_until_idle(session)
     runs_services = here in busy
     told(lambda: from_heartbeat.give_back(directories, runs_services=runs_services, tell=session.info))
-    session.info(f"{here} belongs to Heartbeat again; what was configured since is not in its haresources")
+    session.info(f"{here} runs Heartbeat again; haresources does not contain the changes made since the migration")
     if left:
-        session.info(f"now the same command on {', then on '.join(left)}")
+        session.info(f"now run the same command on {', then on '.join(left)}")

@@ -196,7 +196,7 @@ def _everywhere(session: ShellSession, nodes: list[str], command: list[str], *, 
         if ran.code:
             failed.append(ran.node)
             why = ran.err.strip() or f"exit code {ran.code}"
-            session.error(f"{ran.node}: {why if ran.reached else f'not reached: {why}'}")
+            session.error(f"{ran.node}: {why if ran.reached else f'unreachable: {why}'}")
         elif not ran.out.strip():
             session.out(f"{ran.node}: done")
     if failed:
@@ -248,12 +248,12 @@ def compare_file(session: ShellSession, arguments: list[str]) -> None:
             session.error(f"{ran.node}: {ran.err.strip() or f'exit code {ran.code}'}")
             unseen.append(ran.node)
         elif ran.out == ours.decode(errors="replace"):
-            session.out(f"{ran.node}: the same")
+            session.out(f"{ran.node}: identical")
         else:
             different.append(ran.node)
             lines = differences(ours.decode(errors="replace"), ran.out, ("here", ran.node), context=1)
             session.out(f"{ran.node}: differs" if brief else "\n".join(lines))
-    verdicts = (("is not the same", different), ("could not be looked at", unseen))
+    verdicts = (("differs", different), ("could not be read", unseen))
     if said := [f"{verdict} on {', '.join(nodes)}" for verdict, nodes in verdicts if nodes]:
         raise CommandError(f"{name} {', and '.join(said)}")
 
@@ -265,7 +265,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
     except (BackendError, ClientError) as error:
         session.out(f"the cluster is not running on this node: {error.text}")
         raise CommandError("not connected", rc=error.rc) from None
-    session.out(f"node {state.node}: {state.fsa_state}, view {state.view}")
+    session.out(f"node {state.node}: {state.fsa_state}, membership {state.view}")
     session.out(f"members: {', '.join(state.members)}")
     session.out(f"quorum: {'yes' if state.quorate else 'no'} ({state.quorum_basis})")
     session.out(f"coordinator: {state.dc or 'none'}")
@@ -276,7 +276,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 def rename(session: ShellSession, arguments: list[str]) -> None:
     """Set the cluster-name property."""
     set_property(session.backend, "cluster-name", arguments[0], session.force)
-    session.info(f"the cluster is called {arguments[0]}")
+    session.info(f"the cluster is now named {arguments[0]}")
 
 
 def wait(session: ShellSession, arguments: list[str]) -> None:
@@ -559,82 +559,82 @@ service: it becomes what haresources says.
 
 LEVEL = Level(
     name="cluster",
-    summary="the service of this node",
+    summary="set up, start, stop and check the cluster",
     commands=commands(
         Command("init", _serialized("init", cluster_init.init, "qdevice"),
-                "init [-y] [-n NAME] [-i NETWORK]… [--engine ENGINE]",
-                "begin a cluster on this machine, and invite the next one", complete=value_completion.new_cluster,
+                "init [-y] [-F] [-n NAME] [-i NETWORK]… [--engine ENGINE] [--valid MINUTES]",
+                "create a new cluster on this machine", complete=value_completion.new_cluster,
                 example="init -y -n shop -i eth0", more=_about_init),
         Command("add", cluster_join.add, "add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]",
-                "invite a machine to join: prints what to type there",
+                "invite a new node and print its join command",
                 arguments=("--remote|--guest|--valid|--withdraw",), repeat=True,
                 example="add n3", more=_about_add),
         Command("join", cluster_join.join, "join [-y] ADDRESS TOKEN",
-                "make this machine a node of the cluster that printed the token",
-                example="join 10.0.0.1 n4ysjrxg-…", more=_about_join),
-        Command("start", _service("start"), "start [--all|NODE…]", "start the cluster on this node, or on others",
+                "join this machine to an existing cluster",
+                example='join 10.0.0.1 "$TOKEN"', more=_about_join),
+        Command("start", _service("start"), "start [--all|NODE…]", "start the cluster services on this node or on other nodes",
                 arguments=("node",), repeat=True, example="start --all"),
-        Command("stop", _service("stop"), "stop [--all|NODE…]", "move resources away and stop the cluster there",
+        Command("stop", _service("stop"), "stop [--all|NODE…]", "move resources away and stop the cluster services",
                 arguments=("node",), repeat=True, example="stop n2"),
-        Command("restart", restart, "restart [-F] [--all|NODE…]", "stop and start", arguments=("node",),
+        Command("restart", restart, "restart [-F] [--all|NODE…]", "restart the cluster services", arguments=("node",),
                 repeat=True, example="restart n2", more=_about_restart),
-        Command("enable", _boot("enable"), "enable [--all|NODE…]", "start the cluster with the machine",
+        Command("enable", _boot("enable"), "enable [--all|NODE…]", "start the cluster services at boot",
                 arguments=("node",), repeat=True, example="enable --all"),
-        Command("disable", _boot("disable"), "disable [--all|NODE…]", "do not start the cluster with the machine",
+        Command("disable", _boot("disable"), "disable [--all|NODE…]", "do not start the cluster services at boot",
                 arguments=("node",), repeat=True, example="disable n2"),
-        Command("remove", _serialized("remove", node_removal.remove), "remove [-F] [-y] NODE…",
-                "stop nodes and take them out of the cluster for good", minimum=1, arguments=("node",), repeat=True,
+        Command("remove", _serialized("remove", node_removal.remove), "remove [-F] [-y] {NODE…|--qdevice}",
+                "stop nodes and remove them from the cluster permanently", minimum=1, arguments=("node",), repeat=True,
                 changes=True, example="remove n3", more=_about_removal),
         Command("leave", _serialized("leave", cluster_leave.leave), "leave [-y] [-F]",
-                "take this machine out of the cluster for good", arguments=("-y|-F",), example="leave",
+                "remove this node from the cluster permanently", arguments=("-y|-F",), example="leave",
                 more=_about_leave),
         Command("address", _serialized("address", cluster_leave.address), "address OLD NEW",
-                "have all nodes know another address of one of them", minimum=2, maximum=2,
+                "update a node's IP address on all nodes", minimum=2, maximum=2,
                 example="address 10.0.0.2 10.0.0.12", more=_about_address),
         Command("adopt", adoption.adopt, "adopt [--keep-corosync | --back] [-y]",
-                "take a running cluster over from Pacemaker or Heartbeat", maximum=1,
+                "migrate a running cluster from Pacemaker or Heartbeat", maximum=1,
                 arguments=("--keep-corosync|--back",), changes=True, example="adopt", more=_about_adoption),
         Command("engine", cluster_engine.engine, "engine [heartbeat|corosync] [-y]",
-                "what is below the cluster; change it in maintenance, while the services run",
+                "show or change the cluster stack",
                 arguments=("heartbeat|corosync",), changes=True, example="engine corosync", more=_about_engine),
         Command("backup", cluster_backup.backup, "backup FILE",
-                "save all that the cluster needs to come back on fresh machines", arguments=("file",),
+                "back up the cluster's configuration and keys", arguments=("file",),
                 example="backup /root/cluster.tar.gz", more=_about_backup),
         Command("restore", cluster_backup.restore, "restore [-y] FILE [OLD=NEW…]",
-                "make this machine a node of the cluster in a backup", arguments=("file", ""),
+                "restore this node from a backup", arguments=("file", ""),
                 example="restore /root/cluster.tar.gz", more=_about_restore),
-        Command("rename", rename, "rename NAME", "give the cluster another name", minimum=1, maximum=1, changes=True,
+        Command("rename", rename, "rename NAME", "rename the cluster", minimum=1, maximum=1, changes=True,
                 example="rename shop"),
         Command("rotate-key", _serialized("rotate-key", key_rotation.rotate), "rotate-key [--remote]",
-                "give the nodes a new key for their messages, while everything goes on", maximum=1, changes=True,
+                "replace the cluster's authentication key without downtime", maximum=1, changes=True,
                 arguments=("--remote",), example="rotate-key", more=_about_rotation),
         Command("timing", _serialized("timing", cluster_timing.timing, "set"), "timing [set [DEADTIME] | off]",
-                "measure which deadtime is safe, and set it on all nodes", maximum=2, changes=True,
+                "measure a safe deadtime, or set it on all nodes", maximum=2, changes=True,
                 example="timing set 500ms", more=_about_timing),
         Command("check", cluster_check.check, "check",
-                "whether machines, files and network are fit for the cluster", maximum=0, example="check",
+                "check the nodes, their files and the network", maximum=0, example="check",
                 more=_about_check),
         Command("health", cluster_health.health, "health [--quiet] [--json]",
-                "what is wrong, what may go wrong, and what to do",
+                "report problems and risks, with their remedies",
                 arguments=("--quiet|--json",), repeat=True, example="health --quiet", more=_about_health),
         Command("drill", cluster_drill.drill,
                 "drill [--pairs] [--json] [--random HOURS] [--move|--stop|--reset] [NODE…]",
-                "what the loss of each node, link or device would lead to; try one out",
+                "predict or test the loss of a node, link or fence device",
                 complete=value_completion.drill, example="drill", more=_about_drill),
         Command("fence-setup", fencing_wizard.set_up,
                 "fence-setup [AGENT [[NODE:]NAME=VALUE…]]",
-                "find a fencing device, try it out, configure it and switch fencing on", changes=True,
+                "detect, test and configure a fence device, and enable fencing", changes=True,
                 complete=value_completion.fencing_parameter, example="fence-setup", more=_about_fencing),
         Command("fence-test", cluster_fence_test.fence_test, "fence-test [--reset NODE]",
-                "ask every fencing device from every node whether it would work", maximum=2,
+                "test every fence device from every node", maximum=2,
                 arguments=("--reset", "node"), changes=True, example="fence-test", more=_about_fence_test),
-        Command("run", run_command, "run [--ssh] COMMAND [NODE…]", "run a command line on all nodes", minimum=1,
+        Command("run", run_command, "run [--ssh] COMMAND [NODE…]", "run a shell command on all nodes", minimum=1,
                 arguments=("", "node"), repeat=True, example="run 'uptime'", more=_about_running),
-        Command("copy", copy_file, "copy FILE [NODE…]", "give other nodes this node's copy of a file", minimum=1,
+        Command("copy", copy_file, "copy FILE [NODE…]", "copy a file to other nodes", minimum=1,
                 arguments=("file", "node"), repeat=True, example="copy /etc/ha.d/ha.cf"),
-        Command("diff", compare_file, "diff FILE [--checksum] [NODE…]", "say where a file differs from this node's",
+        Command("diff", compare_file, "diff FILE [--checksum] [NODE…]", "compare a file with its copies on other nodes",
                 minimum=1, arguments=("file", "node"), repeat=True, example="diff /etc/ha.d/ha.cf"),
-        Command("status", status, "status", "service, view, quorum and DC", maximum=0),
+        Command("status", status, "status", "show the controller state, membership, quorum and DC", maximum=0),
         Command("wait_for_startup", wait, "wait_for_startup [SECONDS]", "wait until the cluster is idle", maximum=1,
                 example="wait_for_startup 60"),
     ),

@@ -43,20 +43,22 @@ def backup(session: ShellSession, arguments: list[str]) -> None:
     refuse_here("backup")
     path, more, is_trial = _read(session, arguments, "backup FILE")
     if more:
-        raise CommandError(f"backup: '{more[0]}' is too much: usage: backup FILE")
+        raise CommandError(f"backup: unexpected argument '{more[0]}': usage: backup FILE")
     directories = NodeDirectories.from_environment()
     document = _newest_document(session, directories)
     taken = taking.take(document, directories)
     refuse_findings(
-        session, list(taking.lacking(document, taken)), "the backup would not be whole; nothing was written"
+        session, list(taking.lacking(document, taken)), "the backup would be incomplete; nothing was written"
     )
     if is_trial:
         tops = {"config": directories.config, "state": directories.state, "machine": Path("/")}
         session.out("\n".join(str(tops[file.place] / file.name) for file in taken.files))
         return
     taking.write(taken, path, replaces_any=session.force)
-    session.info(f"{path} has the configuration and {len(taken.files)} files, keys and passwords among them")
-    session.info("keep it on another machine, for root alone; the services' own settings and data are not in it")
+    session.info(f"{path} contains the configuration and {len(taken.files)} files, including keys and passwords")
+    session.info(
+        "store the backup on another machine, readable only by root; it does not contain application settings or data"
+    )
 
 
 def _newest_document(session: ShellSession, directories: NodeDirectories) -> Document:
@@ -64,10 +66,10 @@ def _newest_document(session: ShellSession, directories: NodeDirectories) -> Doc
         state = session.backend.client().state()
     except BackendError:
         document = taking.stored_document(directories)
-        session.warning("the cluster does not run on this node: another one may have a newer configuration")
+        session.warning("the cluster is not running on this node: another node may have a newer configuration")
         return document
     if not (state.dc and state.quorate):
-        session.warning("this node has no DC with quorum: another one may have a newer configuration")
+        session.warning("this node has no DC or no quorum: another node may have a newer configuration")
     return Document.from_bytes(session.backend.read(), "the CIB")
 
 
@@ -78,7 +80,7 @@ def restore(session: ShellSession, arguments: list[str]) -> None:
     moved, saved, here = _moved(more), taking.read(path), this_machine()
     node = fitted(saved, here, moved, str(path))
     made = time.strftime("%Y-%m-%d %H:%M", time.localtime(saved.origin.made_at))
-    session.info(f"{path} was made on {saved.origin.node} at {made}; its nodes are {', '.join(node.nodes)}")
+    session.info(f"{path} was created on {saved.origin.node} at {made}; its nodes are {', '.join(node.nodes)}")
     directories = NodeDirectories.from_environment()
     entrance = JoinFiles(directories)
     if not is_trial:
@@ -98,16 +100,16 @@ def restore(session: ShellSession, arguments: list[str]) -> None:
     )
     heard = _survivors(node, here.name)
     if here.name in heard:
-        text = f"another machine called {here.name} runs in this cluster: its services would be started twice"
-        raise CommandError(f"{nothing}: {text}", ("  switch it off first",), exit_codes.UNSAFE)
+        text = f"another machine named {here.name} is running in this cluster, so its resources would run twice"
+        raise CommandError(f"{nothing}: {text}", ("  power that machine off first",), exit_codes.UNSAFE)
     refuse_findings(session, list(_at_old_addresses(node, moved)), nothing)
     if is_trial:
-        session.out(f"{here.name} can be restored from it; {nothing}")
+        session.out(f"{here.name} can be restored from this backup; {nothing}")
         return
     has_person(session)
-    question = "This machine has the files of a cluster already. Put them away, and take those of the backup?"
+    question = "This machine already has cluster files. Move them aside and restore the backup?"
     if has_cluster() and not session.confirm(question):
-        raise CommandError("this machine has the files of a cluster already: say yes or use -y to put them away")
+        raise CommandError("this machine already has cluster files: confirm at the prompt or use -y to move them aside")
     session.info("starting this node")
     with ending_in_order():
         restoring.restore(node.files, saved.origin, directories, session.info, engine=node.config.engine)
@@ -124,7 +126,10 @@ def _read(session: ShellSession, arguments: list[str], usage: str) -> tuple[Path
     if unknown or not words:
         raise CommandError(f"{f'unknown option {unknown[0]!r}' if unknown else 'the file is missing'}: usage: {usage}")
     if os.geteuid() != 0 and not os.access(NodeDirectories.from_environment().state, os.W_OK):
-        raise CommandError("a backup holds the cluster's keys: this is for root", rc=exit_codes.NO_PERMISSION)
+        raise CommandError(
+            "only root can create or restore a backup, because it contains the cluster's keys",
+            rc=exit_codes.NO_PERMISSION,
+        )
     return Path(words[0]).expanduser(), words[1:], session.dry_run or len(words) < len(arguments)
 
 
@@ -133,9 +138,9 @@ def _moved(words: list[str]) -> dict[str, str]:
     for word in words:
         old, _, new = word.partition("=")
         if not (is_address(old) and is_address(new)):
-            raise CommandError(f"restore: '{word}': expected a node's old and new address, as 10.0.0.1=10.0.1.1")
+            raise CommandError(f"restore: '{word}': expected a node's old and new address, such as 10.0.0.1=10.0.1.1")
         if old in moved or new in moved.values():
-            raise CommandError(f"restore: '{word}': expected each address once")
+            raise CommandError(f"restore: '{word}': each address may be given only once")
         moved[old] = new
     return moved
 
@@ -149,7 +154,7 @@ def _survivors(node: Fitted, here: str) -> dict[str, bool]:
 
 def _at_old_addresses(node: Fitted, moved: Mapping[str, str]) -> Iterator[Finding]:
     for address in survivors.answering(node.config, (old for old in moved if old not in moved.values())):
-        yield Finding(f"a node still runs at the old address {address}", "switch it off first")
+        yield Finding(f"a node still runs at the old address {address}", "power it off first")
 
 
 def _start_console(session: ShellSession, origin: BackupOrigin) -> None:
@@ -157,7 +162,9 @@ def _start_console(session: ShellSession, origin: BackupOrigin) -> None:
         if origin.has_console:
             console_service.enable(session, [])
     except Failure as error:
-        session.warning(f"{origin.node} had a web console, which does not start here: {error.text}")
+        session.warning(
+            f"the web console was enabled on {origin.node}, but cannot be started on this node: {error.text}"
+        )
 
 
 def _tell_what_follows(
@@ -168,15 +175,20 @@ def _tell_what_follows(
     if running or not missing:
         _wait_for_dc(session)
     if running:
-        session.info(f"this node has joined {', '.join(running)}: the configuration that runs there stays in force")
+        session.info(f"this node has joined {', '.join(running)} and uses the running cluster's configuration")
         if not cluster_options(Document.from_bytes(session.backend.read(), "the CIB")).maintenance_mode:
             return
     if missing:
-        session.info(f"enter the same on {', '.join(missing)}")
+        session.info(f"run the same command on {', '.join(missing)}")
     if origin.tickets:
-        session.warning(f"no ticket is restored, as another site may have it by now: {', '.join(origin.tickets)}")
-    session.info("the cluster is in maintenance: nothing is started, and nobody is fenced")
-    session.info("when all nodes and the services' data are back, and the old machines are off: crm maintenance off")
+        session.warning(
+            f"tickets were not restored, because another site may hold them by now: {', '.join(origin.tickets)}"
+        )
+    session.info("the cluster is in maintenance mode: no resource is started and no node is fenced")
+    session.info(
+        "when all nodes and application data are restored and the old machines are powered off, run: crm "
+        "maintenance off"
+    )
 
 
 def _wait_for_dc(session: ShellSession) -> None:
@@ -190,4 +202,6 @@ def _wait_for_dc(session: ShellSession) -> None:
         except BackendError:
             pass  # the controller is starting
         time.sleep(_LOOK_S)
-    raise CommandError(f"this node is restored, and has no DC after {RUNS_S_MAX:.0f} s: 'heartbeat status' says why")
+    raise CommandError(
+        f"this node is restored, but has no DC after {RUNS_S_MAX:.0f} s: run 'heartbeat status' for the reason"
+    )

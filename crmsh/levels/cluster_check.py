@@ -49,9 +49,9 @@ def check(session: ShellSession, arguments: list[str]) -> None:
     on_corosync = own is not None and own.ring is not None
     subjects = [
         *compare(told.members, off, took_ms),
-        Aspect("no node is refused", tuple(refused.values())),
-        Aspect("whole packets get through from here", _converted(about_packets(_ways(own, others)))),
-        Aspect("the nodes' names lead to them from here", _converted(_names(here, others))),
+        Aspect("no node is rejected by the cluster", tuple(refused.values())),
+        Aspect("full-size packets from this node reach the other nodes", _converted(about_packets(_ways(own, others)))),
+        Aspect("node names resolve to the correct addresses on this node", _converted(_names(here, others))),
         Aspect("no other cluster software is on this machine", _converted(other_software(but_corosync=on_corosync))),
     ]
     watchdogs = about_watchdogs(session.backend.parsed(), told.members)
@@ -64,9 +64,7 @@ def check(session: ShellSession, arguments: list[str]) -> None:
     session.out("\n".join(finding.line(int(time.time())) for finding in lines))
     count = sum(finding.level in (WRONG, RISK) for finding in lines)
     if count:
-        raise CommandError(
-            "one thing is not as it should be" if count == 1 else f"{count} things are not as they should be"
-        )
+        raise CommandError("1 problem found" if count == 1 else f"{count} problems found")
 
 
 def _converted(problems: Iterable[Finding]) -> tuple[Line, ...]:

@@ -42,7 +42,7 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
     accepted, arguments = _without_accepted(arguments)
     if unknown := [word for word in arguments if word.startswith("-") and word not in _FLAGS]:
         expected = ", ".join((*_FLAGS, _ACCEPT, *_AT_RANDOM, *_FOR_REAL[:-1]))
-        raise CommandError(f"drill: unknown word '{unknown[0]}': expected {expected} or names of nodes")
+        raise CommandError(f"drill: unknown option '{unknown[0]}': expected {expected} or node names")
     now = int(time.time())
     if len(session.backend.read()) > _LARGE_BYTES and not session.interactive:
         os.nice(10)  # give priority to the cluster daemons
@@ -82,8 +82,8 @@ def _without_accepted(arguments: list[str]) -> tuple[set[str], list[str]]:
 def _online(forecaster: Forecaster, name: str) -> str:
     found = next((each for each in (*forecaster.nodes, *forecaster.guests) if each.lower() == name.lower()), None)
     if found is None:
-        near = did_you_mean(name, forecaster.nodes) or f"; these are: {some(forecaster.nodes, 8) or 'none'}"
-        raise CommandError(f"drill: '{name}' is no member or remote node that is online{near}", rc=exit_codes.NO_SUCH)
+        near = did_you_mean(name, forecaster.nodes) or f"; online nodes: {some(forecaster.nodes, 8) or 'none'}"
+        raise CommandError(f"drill: '{name}' is not an online cluster node or remote node{near}", rc=exit_codes.NO_SUCH)
     return found
 
 

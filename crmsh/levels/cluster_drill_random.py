@@ -51,11 +51,11 @@ def drill_at_random(session: ShellSession, arguments: list[str]) -> None:
     else:
         session.out("\n".join(random_text.report(tally, last)))
     if tally.found:
-        raise CommandError(f"the drill has found {len(tally.found)} thing{'s' * (len(tally.found) > 1)} to look at")
+        raise CommandError(f"the drill found {len(tally.found)} problem{'s' * (len(tally.found) > 1)}")
     if not is_whole:
         raise CommandError("the drill was interrupted")
     if not tally.faults:
-        raise CommandError("no service has come up, so that no fault was played", rc=exit_codes.CONFIG)
+        raise CommandError("no service started in the simulation, so no fault was injected", rc=exit_codes.CONFIG)
 
 
 def _show(session: ShellSession, text: str) -> None:
@@ -70,15 +70,15 @@ def _read(arguments: list[str]) -> tuple[float, int]:
     for word in words:
         option, has_value, value = word.partition("=")
         if option not in OPTIONS or option in given:
-            text = f"drill: '{word}' does not go with that: expected --random HOURS, --seed NUMBER, --json, each once"
+            text = f"drill: unexpected or repeated argument '{word}': expected --random HOURS, --seed NUMBER or --json"
             raise CommandError(text)
         given[option] = value if has_value else next(words, "")
     hours, seed = given.get("--random"), given.get("--seed")
     if hours is not None and not (re.fullmatch(r"[0-9]*\.?[0-9]+", hours) and 0 < float(hours) <= HOURS_MAX):
-        expected = f"hours of the cluster's time, such as 24 or 0.5, and at most {HOURS_MAX}"
+        expected = f"a number of simulated hours, such as 24 or 0.5, up to {HOURS_MAX}"
         raise CommandError(f"drill: --random '{hours}': expected {expected}")
     if seed is not None and not re.fullmatch(r"[0-9]{1,18}", seed):
-        raise CommandError(f"drill: --seed '{seed}': expected a whole number, as a finding names it")
+        raise CommandError(f"drill: --seed '{seed}': expected an integer, as printed with a finding")
     return float(hours or 0), int(seed) if seed is not None else secrets.randbelow(SEEDS)
 
 

@@ -66,7 +66,7 @@ def engine(session: ShellSession, arguments: list[str]) -> None:
     if wanted is None or (arguments[1:] and (len(arguments) != 3 or arguments[1] != _STEP)):
         raise CommandError(f"engine: '{' '.join(arguments)}': expected {' or '.join(ENGINES)}")
     if os.geteuid() != 0:
-        raise CommandError("only root can change the engine", rc=exit_codes.NO_PERMISSION)
+        raise CommandError("only root can change the cluster stack", rc=exit_codes.NO_PERMISSION)
     if arguments[1:] and not session.dry_run:
         _take_step(session, arguments[2], wanted, directories)
         return
@@ -75,12 +75,12 @@ def engine(session: ShellSession, arguments: list[str]) -> None:
     if _parted(document) - {member.name for member in members}:
         _go_on(session, wanted, status, document, directories)
     elif status is None:
-        raise CommandError("the cluster does not run on this node: 'crm cluster start --all' first")
+        raise CommandError("the cluster is not running on this node: run 'crm cluster start --all' first")
     elif status.engine == wanted:
         _unmark(session, document, members)
         if not session.dry_run:
             run_on([member.name for member in members], [*_COMMAND, wanted, _STEP, "forget"], _STEP_S_MAX)
-        session.info(f"the engine is {wanted} already")
+        session.info(f"the cluster stack is already {wanted}")
     else:
         _change(session, wanted, members, document, directories)
 
@@ -108,11 +108,11 @@ def _change(
     if session.dry_run:
         for finding in _outside_maintenance(document):
             session.warning(f"{finding.text}: {finding.remedy}")
-        session.out("and in the CIB:")
+        session.out("changes to the CIB:")
         return
     has_person(session)
-    if not session.confirm(f"Restart the cluster on {', '.join(names)} with {wanted}? The services run on"):
-        raise CommandError("nothing was done: say yes, or use -y")
+    if not session.confirm(f"Restart the cluster on {', '.join(names)} with {wanted}? Resources keep running"):
+        raise CommandError("nothing was done: confirm at the prompt, or use -y")
     _on_all(names, wanted, "prepare", msgspec.json.encode(ring))
     wait_until_idle(session)
     session.backend.apply(own_marks.marking(Document.from_bytes(session.backend.read()), members, wanted))
@@ -121,44 +121,55 @@ def _change(
     status, document = _status(), Document.from_bytes(session.backend.read())
     now = status.view.members if status and status.view else ()
     if set(now) != set(members) or not cluster_options(document).maintenance_mode:
-        raise CommandError("a node has come or gone meanwhile, or the maintenance has ended: no node was stopped")
+        raise CommandError(
+            "the change was cancelled because the membership changed or maintenance mode ended; no node was stopped"
+        )
     _switch(session, wanted, names, directories)
     _wait_for_all(session, wanted, names, directories)
 
 
 def _outside_maintenance(document: Document) -> Iterator[Finding]:
     if not cluster_options(document).maintenance_mode:
-        yield Finding("the cluster is not in maintenance mode, so a stop would stop the services", "crm maintenance on")
+        yield Finding(
+            "the cluster is not in maintenance mode, so the restart would stop all resources", "crm maintenance on"
+        )
 
 
 def _against_any(document: Document, members: Sequence[Member]) -> Iterator[Finding]:
     if absent := sorted(set(voters(document)) - {member.name for member in members}):
-        text = f"{', '.join(absent)} would come back on the old engine, as a cluster of its own"
-        yield Finding(text, "start the cluster there, or remove the node")
+        text = f"offline nodes ({', '.join(absent)}) would restart with the old stack and form a separate cluster"
+        yield Finding(text, "start the cluster on these nodes, or remove them")
     options = cluster_options(document)
     if options.watchdog_timeout_ms:
-        yield Finding("a node that is left alone would reset itself", "set fencing-watchdog-timeout=0 meanwhile")
+        yield Finding(
+            "a node that is isolated during the change would fence itself", "temporarily set fencing-watchdog-timeout=0"
+        )
     if options.no_quorum_policy == "fence":
-        yield Finding("a node that is left without quorum would reset itself", "set no-quorum-policy=stop meanwhile")
+        yield Finding(
+            "a node that loses quorum during the change would fence itself", "temporarily set no-quorum-policy=stop"
+        )
 
 
 def _against_heartbeat(document: Document) -> Iterator[Finding]:
     for each in document.root.iter("primitive", "template"):
         if what := what_needs_corosync(each):
-            yield Finding(f"resource {each.get('id')} is {what}, which lives on Corosync", "stop and delete it first")
+            yield Finding(f"resource {each.get('id')} is {what}, which requires Corosync", "stop and delete it first")
     if model := told(engine_change.ring).quorum_device:
-        yield Finding(f"there is a quorum device ({model})", "remove it first; an arbiter can do its work afterwards")
+        yield Finding(
+            f"a quorum device ({model}) is configured", "remove it first; you can replace it with an arbiter afterwards"
+        )
     # sbd always joins a process group, and is restarted with the node.
     if others := sorted(name for name in told(ring_groups.look) if not name.startswith((GROUP, "sbd:"))):
         yield Finding(
-            f"other programs use Corosync, in the groups {', '.join(others)}", "'corosync-cpgtool' says where"
+            f"other programs use Corosync (process groups {', '.join(others)})",
+            "run 'corosync-cpgtool' to see on which nodes",
         )
 
 
 def _refuse(findings: Sequence[Finding]) -> None:
     if findings:
         lines = tuple(f"  {each.text}: {each.remedy}" for each in findings)
-        raise CommandError("the engine can't be changed now; nothing was changed", lines)
+        raise CommandError("cannot change the cluster stack now; nothing was changed", lines)
 
 
 def _preview(
@@ -175,18 +186,18 @@ def _preview(
         for node in corosync.nodes:
             session.out(f"{node.name or node.addresses[0]}: {', '.join(node.addresses)}")
         session.out(
-            f"ha.cf gets these nodes and links (UDP port {config.udpport}), and deadtime {deadtime_s(corosync)}"
+            f"ha.cf will contain these nodes and links (UDP port {config.udpport}), and deadtime {deadtime_s(corosync)}"
         )
         for name in corosync.of_votes:
-            session.warning(f"corosync.conf: {name} does not come along: each node has one vote")
+            session.warning(f"corosync.conf: {name} is not migrated: each node has one vote")
         return RingFiles()
     ids = engine_files.node_ids([node for node in nodes(document) if node.uname in addresses])
     name = cluster_options(document).values.get("cluster-name") or "hacluster"
     text = told(lambda: engine_files.corosync_conf(name, config, ids, addresses))
     for member, number in ids.items():
         session.out(f"{member}: id {number}, {', '.join(addresses[member])}")
-    ports = f"a UDP port for each, from {PORT_DEFAULT} on"
-    session.out(f"corosync.conf gets these nodes and links ({ports}), token {config.deadtime}, and a new key")
+    ports = f"one UDP port per link, starting at {PORT_DEFAULT}"
+    session.out(f"Corosync will use these nodes and links ({ports}), token {config.deadtime}, and a new key")
     return RingFiles(text.encode(), os.urandom(KEY_BYTES))
 
 
@@ -194,7 +205,7 @@ def _on_all(names: Sequence[str], wanted: Engine, step: str, given: bytes = b"")
     """Run a step on the nodes and return their output. Raise CommandError if any node fails."""
     results = run_on(names, [*_COMMAND, wanted, _STEP, step], _STEP_S_MAX, given)
     if failed := tuple(f"  {ran.node}: {why(ran)}" for ran in results if ran.code):
-        raise CommandError(f"not all nodes can go to {wanted}; nothing was changed", failed)
+        raise CommandError(f"not all nodes can switch to {wanted}; nothing was changed", failed)
     return [ran.out for ran in results]
 
 
@@ -210,7 +221,7 @@ def _go_on(
     away = [name for name in voters(document) if name not in here]
     stays = status is not None and status.engine == wanted
     session.info(
-        f"a change of the engine is not over: {wanted} {'runs' if stays else 'is to run'} on {', '.join(here)}"
+        f"a change of the cluster stack is incomplete: {wanted} {'runs' if stays else 'will run'} on {', '.join(here)}"
     )
     if not stays:
         _refuse(list(_outside_maintenance(document)))
@@ -218,18 +229,20 @@ def _go_on(
         if session.dry_run:
             return
         has_person(session)
-        if not session.confirm(f"Restart the cluster there with {wanted}? The services run on"):
-            raise CommandError("nothing was done: say yes, or use -y")
+        if not session.confirm(f"Restart the cluster on these nodes with {wanted}? Resources keep running"):
+            raise CommandError("nothing was done: confirm at the prompt, or use -y")
         # Try to preserve the attributes set by agents. The existing marks already keep all nodes inactive.
         with suppress(BackendError):
             if members:
                 session.backend.apply(own_marks.marking(document, members, wanted), force=True)
         _switch(session, wanted, here, directories)
     session.info(
-        f"unless that is their engine, enter 'crm cluster engine {wanted}' on {', '.join(away) or 'the others'}"
+        f"run 'crm cluster engine {wanted}' on {', '.join(away) or 'the other nodes'}, unless that stack "
+        "already runs there"
     )
     session.info(
-        f"when all have met, 'crm cluster engine {wanted}' once more ends the change; then 'crm maintenance off'"
+        f"when all nodes have rejoined, run 'crm cluster engine {wanted}' again to finish the change, "
+        "then 'crm maintenance off'"
     )
 
 
@@ -245,38 +258,40 @@ def _unmark(session: ShellSession, document: Document, members: Sequence[Member]
 
 def _switch(session: ShellSession, wanted: Engine, names: Sequence[str], directories: NodeDirectories) -> None:
     """Restart the nodes with the new stack and wait for this node. Raise CommandError if it fails to start."""
-    session.info(f"restarting {', '.join(names)} with {wanted}; the services go on")
+    session.info(f"restarting {', '.join(names)} with {wanted}; resources keep running")
     for ran in run_on([name for name in names if not is_here(name)], [*_COMMAND, wanted, _STEP, "begin"], _STEP_S_MAX):
         if ran.code:
             session.warning(f"{ran.node}: {why(ran)}")
     if _begin(wanted, directories).wait():
         said = (directories.log / engine_change.LOG).read_text(errors="replace").splitlines()
-        raise CommandError(f"this node does not run with {wanted}", (*said, *_ways_out(wanted, "here")))
+        raise CommandError(f"this node failed to start with {wanted}", (*said, *_ways_out(wanted, "here")))
 
 
 def _wait_for_all(session: ShellSession, wanted: Engine, names: Sequence[str], directories: NodeDirectories) -> None:
     until, missing = time.monotonic() + _ARRIVES_S_MAX, set(names)
     while missing:
         if _status() is None:
-            raise CommandError("this node has ended: its log says why", _ways_out(wanted, "here"))
+            raise CommandError(
+                "the cluster has stopped on this node: see its log for the reason", _ways_out(wanted, "here")
+            )
         if time.monotonic() > until:
             late = ", ".join(sorted(missing))
-            text = f"{late} did not arrive: {directories.log / engine_change.LOG} there says why"
+            text = f"{late} did not rejoin: see {directories.log / engine_change.LOG} there for the reason"
             raise CommandError(text, _ways_out(wanted, f"on {late}"), exit_codes.TIMEOUT)
         time.sleep(_LOOK_S)
         with suppress(ClientError), Client.connect() as client:
             view = client.messaging().view
             missing = set(names) - set(view.names if view else ()) or _parted(Document.from_bytes(client.query()))
     run_on(names, [*_COMMAND, wanted, _STEP, "forget"], _STEP_S_MAX)
-    session.info(f"all nodes run with {wanted}: look at 'crm status', then 'crm maintenance off'")
+    session.info(f"all nodes run with {wanted}: check 'crm status', then run 'crm maintenance off'")
 
 
 def _ways_out(wanted: Engine, where: str) -> tuple[str, ...]:
     (other,) = (each for each in ENGINES if each != wanted)
     return (
-        "until all nodes have one engine, nothing is started, stopped or fenced",
-        f"  to finish: 'crm cluster engine {wanted}' {where}",
-        f"  to take it back: 'crm cluster engine {other}' on each node",
+        "nothing is started, stopped or fenced until all nodes use the same cluster stack",
+        f"  to finish the change, run 'crm cluster engine {wanted}' {where}",
+        f"  to roll back, run 'crm cluster engine {other}' on each node",
     )
 
 
@@ -291,7 +306,7 @@ def _take_step(session: ShellSession, step: str, wanted: Engine, directories: No
             try:
                 ring = from_json(sys.stdin.buffer.read(4 << 20), RingFiles)
             except msgspec.MsgspecError as error:
-                raise CommandError(f"engine: {_STEP} is for the node that leads a change: {error}") from None
+                raise CommandError(f"engine: invalid input for the internal option {_STEP}: {error}") from None
             engine_change.prepare(wanted, ring, directories)
         case "begin":
             engine_change.refuse_unprepared(directories)
@@ -301,13 +316,14 @@ def _take_step(session: ShellSession, step: str, wanted: Engine, directories: No
             document = stored_document(directories)
             if not (_parted(document) and cluster_options(document).maintenance_mode):
                 raise CommandError(
-                    "this node's disk has no change of the engine in maintenance mode: it stays as it is"
+                    "this node was not switched, because its stored CIB does not record a stack change "
+                    "in maintenance mode"
                 )
             engine_change.switch(wanted, directories)
         case "forget":
             engine_change.forget(directories)
         case _:
-            raise CommandError(f"engine: {_STEP} is for the node that leads a change, and has no step '{step}'")
+            raise CommandError(f"engine: unknown step '{step}' for the internal option {_STEP}")
 
 
 def _begin(wanted: Engine, directories: NodeDirectories) -> subprocess.Popen[bytes]:

@@ -16,16 +16,16 @@ from manage.backend import own_name
 from manage.simulation.node_loss import loss_of
 from stonith.device import is_same_node
 
-_HEAD = ("device", "asked on", "about", "answer", "took")
+_HEAD = ("device", "tested from", "about", "answer", "took")
 _RESET = "--reset"
 
 
 def fence_test(session: ShellSession, arguments: list[str]) -> None:
     """Query all fence devices from all members. With `--reset NODE`, also reboot that node if it is safe."""
     if arguments and (len(arguments) != 2 or arguments[0] != _RESET):
-        raise CommandError(f"expected nothing, or {_RESET} NODE with the whole name of the node")
+        raise CommandError(f"expected no arguments, or {_RESET} NODE with the full node name")
     target = known_node(session.backend, arguments[1]) if arguments else ""
-    found = ask_all_devices(session.backend, lambda member: session.info(f"asking the devices from {member}"))
+    found = ask_all_devices(session.backend, lambda member: session.info(f"querying the fence devices from {member}"))
     session.out("\n".join(table(found)))
     for sentence in (*found.consequences, *too_slow(found, session.backend.parsed()), *_left_open(found)):
         session.warning(sentence)
@@ -53,11 +53,14 @@ def table(found: FencingTest) -> list[str]:
 
 def _left_open(found: FencingTest) -> list[str]:
     """Return warnings about everything that the test could not verify."""
-    told = [f"{member} asked no device: {reason}" for member, reason in found.unasked.items()]
+    told = [f"no device was tested from {member}: {reason}" for member, reason in found.unasked.items()]
     if len(found.answers) == 1:
         (member,) = found.answers
-        told.append(f"only {member} could ask, and no node fences itself: whether {member} can be fenced is not known")
-    return told + [f"{device} is stopped, and so not used for fencing" for device in found.stopped]
+        told.append(
+            f"cannot verify that {member} can be fenced: it was the only node that ran the test, and a node "
+            "does not fence itself"
+        )
+    return told + [f"{device} is stopped, so it is not used for fencing" for device in found.stopped]
 
 
 def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
@@ -65,24 +68,24 @@ def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
     loss = loss_of(session.backend.read(), target)
     against = list(loss.unwanted)
     if target == own_name(session.backend):
-        against.insert(0, "it is the node where you are: nobody would tell you the outcome")
+        against.insert(0, "you are running this command on that node, so you would not see the result")
     if target in found.out_of_reach or not _is_reached(found, target):
-        against.insert(0, f"no device answered for {target}")
+        against.insert(0, f"no fence device responded for {target}")
     session.out(
         "\n".join(
             [f"when {target} is reset, the cluster will", *(f"  {each}" for each in loss.plans or ["move nothing"])]
         )
     )
     if against and not session.force:
-        text = f"{target} is not reset: more would happen than that services move (-F does it all the same)"
+        text = f"{target} was not reset because that is not safe (-F resets it anyway)"
         raise CommandError(text, tuple(f"  {each}" for each in against))
     if not _is_meant(session, target):
-        raise CommandError(f"{target} was not reset: type its whole name when asked, or use -y")
+        raise CommandError(f"{target} was not reset: type its full name at the prompt, or use -y")
     begun = time.monotonic()
     outcome = _fence(session, target)
     session.out(f"{outcome}, in {time.monotonic() - begun:.1f}s")
     wait_until_idle(session)
-    session.out("the cluster has recovered what ran there")
+    session.out("the cluster has recovered the node's resources")
 
 
 def _fence(session: ShellSession, target: str) -> str:
@@ -104,4 +107,4 @@ def _is_meant(session: ShellSession, target: str) -> bool:
     if session.decline or not has_person(session) or not session.interactive:
         return False
     assert session.ask is not None
-    return session.ask("Type the name of the node to have it reset: ").strip() == target
+    return session.ask("Type the name of the node to reset it: ").strip() == target

@@ -17,7 +17,7 @@ _QUIET = ("--quiet", "-q")
 def health(session: ShellSession, arguments: list[str]) -> None:
     """Report current problems and risks, each with its remedy."""
     if unknown := [word for word in arguments if word not in (*_QUIET, "--json")]:
-        raise CommandError(f"health: unknown word '{unknown[0]}': expected --quiet or --json")
+        raise CommandError(f"health: unknown argument '{unknown[0]}': expected --quiet or --json")
     seen, found = examine(session.backend)
     checks = check_results(found)
     if any(word in _QUIET for word in arguments):
@@ -29,6 +29,6 @@ def health(session: ShellSession, arguments: list[str]) -> None:
         session.out("\n".join(finding.line(int(time.time())) for finding in found))
     wrong = [each for each in found if each.level == WRONG]
     if count := sum(not each.is_mending for each in wrong):
-        raise CommandError(f"{count} thing{'s' if count > 1 else ''} need{'' if count > 1 else 's'} somebody now")
+        raise CommandError(f"{count} problem{'s' if count > 1 else ''} need{'' if count > 1 else 's'} attention")
     if wrong:
-        raise CommandError("not all is served; the cluster is at work on it")
+        raise CommandError("some services are unavailable; the cluster is recovering them")

@@ -62,7 +62,8 @@ def init(session: ShellSession, arguments: list[str]) -> None:
     ):
         if cluster_qdevice.STAGE not in arguments:
             raise CommandError(
-                "init: a quorum device comes when the nodes have joined, by 'crm cluster init qdevice …'"
+                "init: add the quorum device after the nodes have joined, with 'crm cluster init "
+                "qdevice --qnetd-hostname HOST'"
             )
         cluster_qdevice.set_up(session, [word for word in arguments if word != cluster_qdevice.STAGE])
         return
@@ -74,18 +75,16 @@ def init(session: ShellSession, arguments: list[str]) -> None:
     clear_up(session, entrance)
     refuse_running(session)
     if has_cluster() and not session.force:
-        text = "this machine belongs to a cluster: 'crm cluster start' starts it"
-        raise CommandError(f"{text}, -F puts its files away and begins anew")
+        text = "this machine already belongs to a cluster: run 'crm cluster start' to start it"
+        raise CommandError(f"{text}, or use -F to move its files aside and create a new cluster")
     found = [*about_name(os.uname().nodename), *other_software(but_corosync=True), *about_corosync(wishes.engine)]
-    refuse_findings(session, found, "nothing was begun")
+    refuse_findings(session, found, "the cluster was not created")
     links = _links(session, wishes.links)
     if on_corosync and (len(links) > LINKS_MAX or any(is_link_local(link.address) for link in links)):
-        raise CommandError(f"Corosync has up to {LINKS_MAX} links, and none of them with a link-local address")
+        raise CommandError(f"Corosync supports at most {LINKS_MAX} links, and no link-local addresses")
     name = wishes.name or _ask(session, "Name of the cluster", NAME_DEFAULT)
     if _NAME.fullmatch(name) is None:
-        raise CommandError(
-            f"'{name}' can't be the name of a cluster: expected letters, digits, blanks, dots and dashes"
-        )
+        raise CommandError(f"invalid cluster name '{name}': expected letters, digits, spaces, dots and dashes")
     if session.dry_run:
         shown = [file for file in first_files(links, name, wishes.engine) if file.name.endswith((".cf", ".conf"))]
         session.out("\n".join(file.content.decode() for file in shown))
@@ -127,7 +126,7 @@ def _engine(word: str) -> Engine:
     for engine in ENGINES:
         if word == engine:
             return engine
-    raise CommandError(f"init: there is no engine '{word}': expected {' or '.join(ENGINES)}")
+    raise CommandError(f"init: unknown cluster stack '{word}': expected {' or '.join(ENGINES)}")
 
 
 def _ask(session: ShellSession, question: str, default: str) -> str:
@@ -143,19 +142,22 @@ def _links(session: ShellSession, named: Sequence[str]) -> list[Interface]:
     every = list(interfaces())
     found = networks(every)
     if not found:
-        raise CommandError("no network interface is up with an address: 'ip address' shows them all")
+        raise CommandError("no network interface is up and has an IP address: check with 'ip address'")
     if not named and len(found) > 1:
         session.out("\n".join(map(_described, found)))
         if session.agree or not has_person(session):
-            text = f"this machine is in {len(found)} networks: say which one the nodes share"
+            text = f"this machine is connected to {len(found)} networks: use -i to select the one that the nodes share"
             raise CommandError(text, (f"  crm cluster init -y -i {found[0].device}",))
         first = _ask(session, "Which network do the nodes share", found[0].device)
-        named = [first, *filter(None, [_ask(session, "A second one, for when that fails", "")])]
+        named = [first, *filter(None, [_ask(session, "Second network, for redundancy", "")])]
     links = [_named(word, every) for word in named] or found
     if len({link.device for link in links}) < len(links):
-        raise CommandError("the same network was named twice: a second link helps when it is another network")
+        raise CommandError("the same network was given twice: a redundant link must use a different network")
     if len(links) == 1:
-        session.warning("there is one link: when it fails, each node takes the other one for lost. A second one helps")
+        session.warning(
+            "the cluster has only one link. If it fails, the nodes consider each other lost. A second link "
+            "is recommended"
+        )
     return links
 
 
@@ -170,17 +172,17 @@ def _named(word: str, found: Sequence[Interface]) -> Interface:
         if word in (interface.device, str(network)) or plain(word) in (interface.address, str(network.network_address)):
             return interface
     raise CommandError(
-        f"there is no network '{word}' here: expected one of", tuple(f"  {_described(e)}" for e in found)
+        f"this machine has no network '{word}': expected one of", tuple(f"  {_described(e)}" for e in found)
     )
 
 
 def _tell_fencing(session: ShellSession) -> None:
     """Warn that fencing must be configured, and suggest a fence agent if one is detected."""
     found = choices()
-    text = "no service starts before something can switch a lost node off (fencing)"
+    text = "no resource will start until fencing is configured"
     if found:
-        setup = f"when all nodes have joined, 'crm cluster fence-setup' sets up {found[0].agent}: {found[0].why}"
+        setup = f"when all nodes have joined, run 'crm cluster fence-setup' to set up {found[0].agent}: {found[0].why}"
         session.warning(f"{text}: {setup}")
     else:
-        what = "nothing here tells what could: 'crm help fencing' says what there is, and how to do without"
+        what = "no fence device was detected on this machine: see 'crm help fencing'"
         session.warning(f"{text}, and {what}")

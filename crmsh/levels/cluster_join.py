@@ -51,23 +51,23 @@ def add(session: ShellSession, arguments: list[str]) -> None:
         option, equals, value = word.partition("=")
         if word == _WITHDRAW:
             count = withdraw(NodeDirectories.from_environment())
-            session.info(f"{count or 'no'} invitation{'' if count == 1 else 's'} of this node ended")
+            session.info(f"withdrew {count or 'no'} invitation{'' if count == 1 else 's'} issued by this node")
             return
         if option == VALID:
             minutes = minutes_of(value if equals else next(words, ""))
         elif word in _KINDS:
             kind = "guest" if kind == "guest" else _KINDS[word]
         elif word.startswith("-") or names:
-            raise CommandError(f"add: '{word}' is not understood: {_USAGE}")
+            raise CommandError(f"add: unexpected argument '{word}': {_USAGE}")
         else:
             names.append(_name(word))
     if kind != "member" and not names:
-        raise CommandError(f"add: --{kind} needs the name that the node is to have, as in 'add --{kind} db7'")
+        raise CommandError(f"add: --{kind} requires a node name, as in 'add --{kind} db7'")
     refuse_here("add")
     session.backend.client()  # fail early if the cluster is not running
     links = ClusterSide(NodeDirectories.from_environment()).links()
     if not links:
-        raise CommandError("no link of this node is up: 'heartbeat status' shows them")
+        raise CommandError("no cluster link is up on this node: check with 'heartbeat status'")
     if kind != "member":
         _prepare_for_remote(session, names[0], kind)
     print_invitation(session, on_device(links[0].address, links[0].device), minutes, "".join(names), kind)
@@ -80,11 +80,11 @@ def _prepare_for_remote(session: ShellSession, name: str, kind: Kind) -> None:
     refuse_name(document, name, guest=kind == "guest")
     config = NodeDirectories.from_environment().config
     found = shared_authority.share(config, members, in_use=is_in_use(document))
-    refuse_findings(session, found, f"{name} is not invited, as not every member could connect to it")
+    refuse_findings(session, found, f"{name} was not invited, because some members would be unable to connect to it")
     if found:  # forced despite problems: the certificate authority may be lost
         shared_authority.share(config, members, in_use=(config / DIRECTORY / MEMBER).exists())
     if any(node.uname == name and CERTIFICATE_ATTRIBUTE in node.attributes for node in nodes(document)):
-        session.info(f"{name} has a certificate already, which counts until a machine joins with this token")
+        session.info(f"{name} already has a certificate, which stays valid until a machine joins with this token")
 
 
 def _name(word: str) -> str:
@@ -106,7 +106,10 @@ def print_invitation(session: ShellSession, address: str, minutes: int, name: st
     """Print the join command for the new node. Nothing else goes to standard output, so scripts can capture it."""
     line = invite(address, minutes, name, kind)
     where = name or "the next machine"
-    session.info(f"to be typed on {where} as root, within {minutes} minutes, once ('pacekeeper crm …' where crmsh is):")
+    session.info(
+        f"run this single-use command as root on {where} within {minutes} minutes (prefix it with "
+        "'pacekeeper' if crmsh is installed there):"
+    )
     session.out(line)
 
 
@@ -120,26 +123,26 @@ def refuse_findings(session: ShellSession, found: Sequence[Finding], consequence
         else:
             session.warning(line)
     if refusing:
-        raise CommandError(f"{consequence} (-F does it all the same)", tuple(refusing))
+        raise CommandError(f"{consequence} (use -F to proceed anyway)", tuple(refusing))
 
 
 def clear_up(session: ShellSession, entrance: JoinFiles) -> None:
     """Roll back the changes of an earlier join that was killed."""
     if entrance.is_open:
-        session.info("an earlier join was interrupted: taking back what it had done")
+        session.info("an earlier join was interrupted: rolling back its changes")
         leave_no_trace(entrance)
 
 
 def refuse_running(session: ShellSession) -> None:
     """Raise CommandError if this machine is a running cluster node or a remote node."""
     if is_remote_machine(NodeDirectories.from_environment().config):
-        raise CommandError("this machine is a remote node of a cluster: 'crm cluster leave' ends that")
+        raise CommandError("this machine is a remote node of a cluster: run 'crm cluster leave' first")
     try:
         state = session.backend.client().state()
     except BackendError:
         return
     members = ", ".join(state.members) or state.node
-    raise CommandError(f"a cluster runs on this machine already ({members}): 'crm cluster stop' stops it here")
+    raise CommandError(f"a cluster is already running on this machine ({members}): run 'crm cluster stop' first")
 
 
 def has_cluster() -> bool:
@@ -152,18 +155,20 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
     is_remote = is_remote_machine(NodeDirectories.from_environment().config)
     for kept in entrance.keep():
         is_of_cluster = not (is_remote or kept.startswith(str(ring_files.DIRECTORY)))
-        session.info(f"what {'another cluster had left' if is_of_cluster else 'was'} here is in {kept} now")
+        session.info(
+            f"the files {'of the previous cluster' if is_of_cluster else 'that were replaced'} are now in {kept}"
+        )
     try:
         if aside := claim():
-            names = f"{len(aside)} names, as {aside[0].name}, stand for Pacekeeper's tools now"
-            session.info(f"{names}; those of other packages are kept beside them ({aside[0]}.distrib)")
+            names = f"{len(aside)} commands, such as {aside[0].name}, now run Pacekeeper's tools"
+            session.info(f"{names}; the other packages' versions were renamed ({aside[0]}.distrib)")
     except PlacingError as error:
         session.warning(
-            f"{error}: until 'pacekeeper place' works, other programs may call the tools of another cluster"
+            f"{error}: until 'pacekeeper place' succeeds, programs may call the tools of another cluster manager"
         )
     if not (remote_service.enable(wanted=True) if is_remote else service.enable()):
         command = "crm cluster start" if is_remote else "heartbeat start"
-        session.warning(f"nothing here starts the node with the machine: type '{command}' after a boot")
+        session.warning(f"the cluster could not be enabled at boot: run '{command}' after each boot")
 
 
 @with_answers
@@ -171,14 +176,14 @@ def join(session: ShellSession, arguments: list[str]) -> None:
     """Join this machine to the cluster that issued the token."""
     refuse_file(session)
     if len(arguments) != 2:
-        raise CommandError("join: expected ADDRESS TOKEN, as 'crm cluster add' prints them on a node of the cluster")
+        raise CommandError("join: expected ADDRESS TOKEN, as printed by 'crm cluster add' on a cluster node")
     where, token = place_of(arguments[0]), _token(arguments[1])
     entrance = JoinFiles(NodeDirectories.from_environment())
     here = os.uname().nodename
     if entrance.is_open and session.dry_run:
-        raise CommandError("--dry-run: an earlier join was interrupted, and would be completed or taken back first")
+        raise CommandError("--dry-run: an earlier join was interrupted, and would be completed or rolled back first")
     if entrance.is_open and has_joined(session.backend, here):
-        session.info(f"{here} has joined before")
+        session.info(f"{here} has already joined")
         finish(session, entrance)
         return
     clear_up(session, entrance)
@@ -188,7 +193,7 @@ def join(session: ShellSession, arguments: list[str]) -> None:
     refuse_findings(session, [*about_name(here), *other_software(but_corosync=True)], nothing)
     try:
         with ending_in_order(), connect(*where, token) as inviting:
-            session.info("comparing this machine with the cluster's nodes, and trying the network between them")
+            session.info("comparing this machine with the cluster nodes and testing the network")
             examined = examine(inviting, token, session.info)
             offer = examined.welcome.remote
             refuse_findings(
@@ -205,13 +210,17 @@ def join(session: ShellSession, arguments: list[str]) -> None:
     except RefusedThere as error:
         raise CommandError(f"{nothing}: {error}") from None
     except NotTrusted as error:
-        raise CommandError(f"{error}: compare both with what it printed. Nothing was sent") from None
+        raise CommandError(
+            f"{error}: check the address and token against the output of 'crm cluster add'. Nothing was sent"
+        ) from None
     except ConnectionRefusedError:
-        text = f"nobody waits for a new node at {where[0]}, port {where[1]}: the token was used, or its time is over"
-        raise CommandError(f"{nothing}: {text}", ("  'crm cluster add' on a node prints a new line",)) from None
+        text = f"there is no open invitation at {where[0]}, port {where[1]}: the token was already used or has expired"
+        raise CommandError(
+            f"{nothing}: {text}", ("  run 'crm cluster add' on a cluster node to get a new token",)
+        ) from None
     except (OSError, ValueError) as error:
-        more = f"  is that a node's address, and does its firewall let TCP port {where[1]} pass?"
-        raise CommandError(f"{nothing}: {where[0]} does not answer ({error})", (more,)) from None
+        more = f"  check that this is a node's address and that its firewall allows TCP port {where[1]}"
+        raise CommandError(f"{nothing}: {where[0]} does not respond ({error})", (more,)) from None
     finish(session, entrance)
     if offer is not None:
         tell_joined(session, offer, examined.welcome.cluster or "the cluster")
@@ -232,10 +241,10 @@ def confirm_corosync_files(session: ShellSession) -> None:
     """Ask before replacing another cluster's corosync.conf. Raise CommandError if the user does not confirm."""
     path = on_corosync.strangers_conf()
     has_person(session)
-    if path is not None and not session.confirm(f"{path} is that of another cluster. Put it away, with its key?"):
+    if path is not None and not session.confirm(f"{path} belongs to another cluster. Move it and its key aside?"):
         raise CommandError(
-            f"{path} is that of another cluster, and nothing was changed: say yes or use -y to put it away",
-            ("  'crm cluster adopt --keep-corosync' takes a running cluster over as it is",),
+            f"{path} belongs to another cluster; nothing was changed. Confirm at the prompt or use -y to move it aside",
+            ("  to migrate that cluster instead, run 'crm cluster adopt --keep-corosync'",),
         )
 
 
@@ -248,20 +257,22 @@ def _about_role(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
     if offer is None:
         if is_remote_machine(directories.config):
             raise CommandError(
-                f"{nothing}: it is a remote node, and the token is for a member: 'crm cluster leave' first"
+                f"{nothing}: it is a remote node, but the token is for a member: run 'crm cluster leave' first"
             )
         return []
     if has_cluster():
-        way_out = f"'crm cluster leave' first, or remove {directories.config / HA_CF} if that cluster is gone"
-        raise CommandError(f"{nothing}: it is a member of a cluster, and the token is for a remote node: {way_out}")
+        way_out = (
+            f"run 'crm cluster leave' first, or remove {directories.config / HA_CF} if that cluster no longer exists"
+        )
+        raise CommandError(f"{nothing}: it is a member of a cluster, but the token is for a remote node: {way_out}")
     return [] if remote_service.process(directories) else list(in_the_way_of_remote(offer.port))
 
 
 def _join_as_remote(session: ShellSession, inviting: Host, offer: RemoteOffer, entrance: JoinFiles) -> None:
     has_person(session)
-    text = "this machine runs as a remote node already, and is stopped for the new certificate: its services move away"
-    if remote_service.process(NodeDirectories.from_environment()) and not session.confirm(f"T{text[1:]}. Go on?"):
-        raise CommandError(f"{text}. Nothing was changed: say yes, or use -y")
+    text = "this machine is already a remote node. Installing the new certificate stops it and moves its resources away"
+    if remote_service.process(NodeDirectories.from_environment()) and not session.confirm(f"T{text[1:]}. Continue?"):
+        raise CommandError(f"{text}. Nothing was changed: confirm at the prompt, or use -y")
     join_as_remote(inviting, offer, entrance, session.info)
 
 
@@ -269,13 +280,15 @@ def _join(session: ShellSession, inviting: Host, examined: JoinFindings, entranc
     welcome, here = examined.welcome, os.uname().nodename
     has_person(session)
     if welcome.replaceable:
-        text = f"the cluster has a node {here} that is not there now"
-        question = f"{text}. Is that one off for good, and is this machine to take its place?"
+        text = f"the cluster already has an offline node named {here}"
+        question = f"{text}. Is that node permanently powered off, and should this machine replace it?"
         if not session.confirm(question):
-            raise CommandError(f"{text}: nothing was changed. If it is off for good, say yes or use -y")
-    text = "This machine has the files of a cluster already. Put them away, and take those of this one?"
+            raise CommandError(
+                f"{text}: nothing was changed. If that node is permanently powered off, confirm at the prompt or use -y"
+            )
+    text = "This machine already has cluster files. Move them aside and join this cluster?"
     if has_cluster() and not session.confirm(text):
-        raise CommandError("this machine has the files of a cluster already: say yes or use -y to put them away")
+        raise CommandError("this machine already has cluster files: confirm at the prompt or use -y to move them aside")
     if welcome.engine == "corosync":
         confirm_corosync_files(session)
     join_as_member(inviting, examined, entrance, session.info, replaces=welcome.replaceable, force=session.force)
@@ -317,4 +330,4 @@ def _token(word: str) -> JoinToken:
     try:
         return JoinToken.parse(word)
     except NoToken as error:
-        raise CommandError(f"this is no token: {error}") from None
+        raise CommandError(f"invalid token: {error}") from None

@@ -36,19 +36,21 @@ def change_files(session: ShellSession, change: FileChange) -> None:
 def leave(session: ShellSession, arguments: list[str]) -> None:
     """Move this node's resources away and remove the node from the cluster permanently."""
     if arguments:
-        raise CommandError(f"leave: '{arguments[0]}' is not understood: expected -y or -F; it is about this node alone")
+        raise CommandError(
+            f"leave: unexpected argument '{arguments[0]}': expected -y or -F; the command removes only the local node"
+        )
     if is_remote_machine(NodeDirectories.from_environment().config):
         cluster_remote_nodes.leave(session)
         return
     name = own_name(session.backend)
     known = list(voters(session.backend.parsed()))
     if known == [name]:
-        raise CommandError(f"{name} is the only node: 'crm cluster stop' ends the cluster")
+        raise CommandError(f"{name} is the only node and cannot leave: run 'crm cluster stop' to stop the cluster")
     if not session.force:
         refuse_loss_of_fencing(session.backend.parsed(), [name])
     has_person(session)
-    if not session.confirm(f"Move away what runs on {name}, and take it out of the cluster for good?"):
-        raise CommandError("nothing was done: say yes, or use -y")
+    if not session.confirm(f"Move all resources off {name} and remove it from the cluster permanently?"):
+        raise CommandError("nothing was done: confirm at the prompt, or use -y")
     on_corosync = here.is_engine()
     if on_corosync:
         Rollout(session.backend.client()).remove(name, trial=True)
@@ -62,7 +64,7 @@ def leave(session: ShellSession, arguments: list[str]) -> None:
     else:
         change_files(session, RemoveNode(name))
     leave_for_good(NodeDirectories.from_environment())
-    session.info(f"{name} belongs to no cluster any more")
+    session.info(f"{name} has left the cluster")
 
 
 def empty(session: ShellSession, name: str, force: bool) -> None:
@@ -75,7 +77,7 @@ def empty(session: ShellSession, name: str, force: bool) -> None:
         wait_until_idle(session)
         left = running_on(session.read_cib(), name)
         if left and not force:
-            raise CommandError(f"{', '.join(left)} can run nowhere else: -F stops them for good")
+            raise CommandError(f"cannot move {', '.join(left)} to another node: use -F to stop these resources instead")
     except BaseException:
         change_attribute(session.backend, name, "standby", None, "reboot")
         raise
@@ -91,4 +93,4 @@ def address(session: ShellSession, arguments: list[str]) -> None:
         cluster_on_corosync.address(session, old, new)
         return
     change_files(session, MoveAddress(old, new))
-    session.info(f"all members have {new} in the place of {old}")
+    session.info(f"all members now use {new} instead of {old}")

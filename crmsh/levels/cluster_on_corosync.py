@@ -22,8 +22,8 @@ TOKEN_MS_LEAST, TOKEN_MS_MOST = 200, 600_000
 def tell_off(session: ShellSession, off: Sequence[str]) -> None:
     """Print how to update each node that was offline when the node list changed."""
     for name in off:
-        ways = f"'crm corosync pull {os.uname().nodename}' there, or 'crm cluster add {name}' here"
-        session.warning(f"{name} is off, and can't come back with its old corosync.conf: {ways}")
+        ways = f"run 'crm corosync pull {os.uname().nodename}' on that node, or 'crm cluster add {name}' on this one"
+        session.warning(f"{name} is offline and cannot rejoin with its old corosync.conf: {ways}")
 
 
 def address(session: ShellSession, old: str, new: str) -> None:
@@ -39,17 +39,21 @@ def address(session: ShellSession, old: str, new: str) -> None:
         client = session.backend.client()
     except BackendError:
         if service.is_running():
-            raise CommandError("Corosync runs here without Pacekeeper: 'crm cluster stop' comes first") from None
+            raise CommandError(
+                "Corosync is running on this node without Pacekeeper: run 'crm cluster stop' first"
+            ) from None
         if not session.dry_run:
             here.write_text(own)
-            session.info(f"this node has {new} in the place of {old}; the same line on a member tells the others")
+            session.info(
+                f"this node now uses {new} instead of {old}; run the same command on a member to update the other nodes"
+            )
         return
     rollout = Rollout(client, force=session.force)
     rollout.move(name, {link: new}, trial=session.dry_run)
     if not session.dry_run:
-        session.info(f"all members have {new} in the place of {old}")
+        session.info(f"all members now use {new} instead of {old}")
         for each in rollout.off:
-            session.warning(f"{each} is off: enter the same line there before it is started")
+            session.warning(f"{each} is offline: run the same command on it before you start it")
 
 
 def timing(session: ShellSession, arguments: list[str]) -> None:
@@ -60,7 +64,7 @@ def timing(session: ShellSession, arguments: list[str]) -> None:
         case ["set", word]:
             _set_token(session, _token(word))
         case _:
-            text = "Corosync is the engine, so nothing is measured or proposed: expected set TOKEN, as in 'set 5s'"
+            text = "timing is not measured with the Corosync stack: expected set TOKEN, as in 'set 5s'"
             raise CommandError(f"timing: '{' '.join(arguments)}': {text}", rc=exit_codes.USAGE)
 
 
@@ -77,24 +81,29 @@ def _token(word: str) -> int:
 
 def _tell_times(session: ShellSession, rollout: Rollout) -> None:
     for node, ring in rollout.rings.items():
-        lost = f"a silent node is lost after {timeouts.Timeouts(ring.token_ms, ring.consensus_ms).deadtime_ms}ms"
+        lost = (
+            "an unresponsive node is declared lost after "
+            f"{timeouts.Timeouts(ring.token_ms, ring.consensus_ms).deadtime_ms}ms"
+        )
         session.out(f"{node}: token {ring.token_ms}ms, consensus {ring.consensus_ms}ms: {lost}")
     with here.about_conf():
         more_ms = timeouts.coefficient_ms(rollout.root)
         if more_ms and len(node_list.listed(rollout.root)) > 2:
-            session.info(f"Corosync adds {more_ms}ms to the token of its file for each node beyond two")
-    session.info("'crm cluster timing set TOKEN' changes it; Corosync logs each pause that comes near it")
+            session.info(f"Corosync adds {more_ms}ms to the configured token timeout for each node beyond two")
+    session.info("to change the timeout, run 'crm cluster timing set TOKEN'; Corosync logs pauses that approach it")
 
 
 def _set_token(session: ShellSession, token_ms: int) -> None:
     rollout = Rollout(session.backend.client(), force=session.force)
     if rollout.off:
-        text = f"timing: {', '.join(rollout.off)} would come back with another token"
-        raise CommandError(text, ("start all nodes first, or remove those that are gone",), rc=exit_codes.UNAVAILABLE)
+        text = f"timing: offline nodes ({', '.join(rollout.off)}) would rejoin with a different token timeout"
+        raise CommandError(
+            text, ("start all nodes first, or remove those that no longer exist",), rc=exit_codes.UNAVAILABLE
+        )
     config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
     if config is not None and config.watchdog and (old := rollout.with_fixed_watchdog):
         text = f"timing: the version on {', '.join(old)} or on the DC cannot change the watchdog timeout"
         raise CommandError(text, ("  Upgrade all nodes first.",))
     rollout.change(lambda text: timeouts.with_token(text, token_ms), trial=session.dry_run)
-    verb = "would go on with" if session.dry_run else "go on with"
+    verb = "would use" if session.dry_run else "now use"
     session.info(f"{', '.join(rollout.rings)} {verb} token {token_ms}ms in corosync.conf")

@@ -32,24 +32,28 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
     rollout = _whole_cluster(session)
     members = list(rollout.rings)
     if rollout.root.below("quorum.device") and quorum_device.with_device(rollout.text, device) != rollout.text:
-        raise CommandError("the cluster has another quorum device: 'crm cluster remove --qdevice' comes first")
+        raise CommandError("the cluster has a different quorum device: run 'crm cluster remove --qdevice' first")
     rollout.change(lambda text: quorum_device.with_device(text, device), trial=True)
     if reason := quorum_device.why_unreachable(device):
-        way = f"  there: {this_family().install('corosync-qnetd')}, and open TCP port {device.port}"
-        raise CommandError(f"{device.host} does not answer at port {device.port}: {reason}", (way,))
+        way = f"  on that host, run '{this_family().install('corosync-qnetd')}' and open TCP port {device.port}"
+        raise CommandError(f"{device.host} does not respond on port {device.port}: {reason}", (way,))
     install = this_family().install("corosync-qdevice")
     missing = f"command -v corosync-qdevice >/dev/null || {{ echo {install} >&2; exit 1; }}"
-    _on_all(members, ("sh", "-c", missing), "nothing was changed: not every node can have a quorum device")
+    _on_all(members, ("sh", "-c", missing), "corosync-qdevice is not available on every node; nothing was changed")
     if session.dry_run:
         session.info(f"{', '.join(members)} would count the vote of {device.host}")
         return
     if device.tls != "off":
         if session.force or not quorum_device.has_certificate():
-            session.info(f"having {device.host} sign the cluster's certificate")
+            session.info(f"asking {device.host} to sign the cluster's certificate")
             quorum_device.fetch_certificate(device.host, rollout.root.get("totem.cluster_name"))
         quorum_device.share_certificate(members)
     rollout.change(lambda text: quorum_device.with_device(text, device))
-    _on_all(members, _START, "corosync.conf has the device, but its daemon does not run everywhere")
+    _on_all(
+        members,
+        _START,
+        "the quorum device was added to corosync.conf, but corosync-qdevice did not start on every node",
+    )
     _wait_for_votes(session, device)
     session.info(f"{device.host} votes for {', '.join(members)}")
 
@@ -60,8 +64,8 @@ def remove(session: ShellSession, *, agreed: bool) -> None:
     if not rollout.root.below("quorum.device"):
         raise CommandError("the cluster has no quorum device")
     has_person(session)
-    if not (session.dry_run or agreed or session.confirm("Go on without the quorum device?")):
-        raise CommandError("nothing was removed: say yes, or use -y")
+    if not (session.dry_run or agreed or session.confirm("Remove the quorum device?")):
+        raise CommandError("nothing was removed: confirm at the prompt, or use -y")
 
     def edited(text: str) -> str:
         # A higher config_version keeps an offline node from joining with its old votes.
@@ -69,18 +73,24 @@ def remove(session: ShellSession, *, agreed: bool) -> None:
 
     rollout.change(edited, trial=session.dry_run)
     if not session.dry_run:
-        _on_all(list(rollout.rings), _START, "corosync.conf has no device any more, but its daemon still runs")
-        session.info("the cluster has no quorum device any more")
+        _on_all(
+            list(rollout.rings),
+            _START,
+            "the quorum device was removed from corosync.conf, but corosync-qdevice is still running",
+        )
+        session.info("the quorum device was removed")
         tell_off(session, rollout.off)
 
 
 def _whole_cluster(session: ShellSession, *, allow_offline: bool = False) -> Rollout:
     if not here.is_engine():
-        text = "a quorum device is Corosync's, and that is not this cluster's engine: 'arbiter' in ha.cf stands for it"
-        raise CommandError(text, ("  docs/user/two-nodes.md says how",))
+        text = "a quorum device requires the Corosync stack: with the native stack, use 'arbiter' in ha.cf"
+        raise CommandError(text, ("  see 'crm help manual quorum'",))
     rollout = Rollout(session.backend.client(), force=session.force)
     if rollout.off and not allow_offline:
-        raise CommandError(f"{', '.join(rollout.off)} would count votes in another way: start all nodes first")
+        raise CommandError(
+            f"offline nodes ({', '.join(rollout.off)}) would count votes differently: start all nodes first"
+        )
     return rollout
 
 
@@ -94,8 +104,10 @@ def _wait_for_votes(session: ShellSession, device: Device) -> None:
     while without := [node for node, ring in Rollout(session.backend.client()).rings.items() if ring.device != "votes"]:
         if time.monotonic() > until:
             ways = (
-                "  'journalctl -u corosync-qdevice' says why; -F with this line makes a new certificate",
-                "  until it votes, the loss of a node may stop all services: 'crm cluster remove --qdevice' undoes it",
+                "  run 'journalctl -u corosync-qdevice' for the reason; to create a new certificate, "
+                "repeat this command with -F",
+                "  until the device votes, losing a node may stop all resources; to undo, run 'crm "
+                "cluster remove --qdevice'",
             )
             raise CommandError(f"{device.host} does not vote for {', '.join(without)}", ways)
         time.sleep(_LOOK_S)
@@ -113,7 +125,7 @@ def _read(arguments: list[str]) -> Device:
         except BadValue as error:
             raise CommandError(f"init qdevice: {option} '{value}': expected {error.expected}") from None
     if not device.host:
-        raise CommandError(f"init qdevice: which machine is to vote? {_HOST} HOST")
+        raise CommandError(f"init qdevice: specify the qnetd server with {_HOST} HOST")
     return device
 
 

@@ -42,7 +42,7 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
     asked = _read(arguments)
     refuse_file(session)
     if names_server() or not os.access(NodeDirectories.from_environment().state, os.W_OK):
-        raise CommandError("a drill for real is for root, on a member", rc=exit_codes.INSUFFICIENT_PRIVILEGES)
+        raise CommandError("a live drill must be run as root on a cluster node", rc=exit_codes.INSUFFICIENT_PRIVILEGES)
     node = _known(session, asked.node)
     plan = _prepared(session, asked, node)
     is_tried = session.dry_run or any(word in TRY_OUT for word in asked.flags)
@@ -50,11 +50,11 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
     for sentence in plan.readiness.remarks:
         session.warning(sentence)
     if is_tried:
-        session.info("it could begin; nothing was done")
+        session.info("all preconditions for the drill are met; nothing was done")
         return
     if not (session.agree or session.force or any(word in (*YES, *FORCE) for word in asked.flags)):
         if not _is_meant(session, node):
-            raise CommandError(f"nothing was done: type the whole name of {node} when asked, or use -y")
+            raise CommandError(f"nothing was done: type the full name of {node} at the prompt, or use -y")
         plan = _still(plan, _prepared(session, asked, node))
     _carry_out(session, plan, as_json="--json" in asked.flags)
 
@@ -76,7 +76,7 @@ def _read(arguments: list[str]) -> _Asked:
         elif word in ("--json", *YES, *FORCE, *TRY_OUT):
             flags.append(word)
         else:
-            raise CommandError(f"drill: unknown word '{word}': {_USAGE}")
+            raise CommandError(f"drill: unknown argument '{word}': {_USAGE}")
     if len(steps) != 1:
         raise CommandError(f"drill: expected one of --move, --stop and --reset, with one node: {_USAGE}")
     if len(commands) > COMMANDS_MAX:
@@ -96,7 +96,7 @@ def _known(session: ShellSession, name: str) -> str:
 def _prepared(session: ShellSession, asked: _Asked, node: str) -> Plan:
     plan = conduct.prepare(session.backend, asked.kind, node, asked.commands, _user(), session.info)
     if plan.objections:
-        raise CommandError("the drill does not begin:", tuple(f"  {each}" for each in plan.objections))
+        raise CommandError("cannot start the drill:", tuple(f"  {each}" for each in plan.objections))
     if plan.readiness.unverified and not (session.force or any(word in FORCE for word in asked.flags)):
         given = (*(word for command in asked.commands for word in ("--ask", command)), *asked.flags)
         remedy = advise(
@@ -106,7 +106,7 @@ def _prepared(session: ShellSession, asked: _Asked, node: str) -> Plan:
             risk="Promoting an instance that is not in sync loses data.",
         )
         reasons = (*plan.readiness.unverified, remedy.text)
-        raise CommandError("the drill does not begin:", tuple(f"  {each}" for each in reasons))
+        raise CommandError("cannot start the drill:", tuple(f"  {each}" for each in reasons))
     return plan
 
 
@@ -122,7 +122,9 @@ def _still(agreed: Plan, now: Plan) -> Plan:
         {(one.service, one.before, one.after) for one in each.readiness.loss.fates} for each in (agreed, now)
     )
     if then != later:
-        raise CommandError("nothing was done: the cluster has changed meanwhile, and something else is foretold now")
+        raise CommandError(
+            "nothing was done: the cluster changed while waiting for confirmation, so the prediction is out of date"
+        )
     return now
 
 
@@ -135,9 +137,9 @@ def _carry_out(session: ShellSession, plan: Plan, *, as_json: bool) -> None:
     with _signals(running.break_off):
         told = running.run()
         try:
-            kept = f"the report is kept in {conduct.keep(told)}"
+            kept = f"the report was saved to {conduct.keep(told)}"
         except (Failure, OSError) as error:
-            kept = f"the report could not be kept: {error}"
+            kept = f"the report could not be saved: {error}"
     session.out(msgspec.json.format(msgspec.json.encode(told)).decode() if as_json else "\n".join(report.lines(told)))
     session.out_stream.flush()
     session.info(kept)
@@ -154,7 +156,7 @@ def _signals(break_off: Callable[[str], None]) -> Iterator[None]:
 
     def interrupted(number: int, _: FrameType | None) -> None:
         signal.signal(number, before[number])
-        break_off("it was broken off on request")
+        break_off("the drill was cancelled by the user")
 
     before = {int(each): signal.getsignal(each) for each in (signal.SIGHUP, signal.SIGINT, signal.SIGTERM)}
     for number in before:

@@ -39,7 +39,7 @@ def is_this_machine() -> bool:
 def refuse_here(command: str) -> None:
     """Raise CommandError if this machine is a remote node."""
     if is_this_machine():
-        raise CommandError(f"{command}: this machine is a remote node: enter it on a member of the cluster")
+        raise CommandError(f"{command}: this machine is a remote node: run the command on a cluster node")
 
 
 def among(session: ShellSession, names: list[str]) -> list[str]:
@@ -59,10 +59,10 @@ def serve(session: ShellSession, action: str) -> None:
         session.out("this remote node is stopped")
     if action in ("start", "restart"):
         remote_service.start(directories)
-        session.out("this remote node runs, and waits for its cluster to connect")
+        session.out("this remote node is running and waiting for the cluster to connect")
     if action in ("enable", "disable") and not remote_service.enable(action == "enable"):
         raise CommandError(
-            "nothing here starts the node with the machine: systemd does not run it, or has no unit for it"
+            "cannot change whether this remote node starts at boot: systemd is not running or has no unit for it"
         )
 
 
@@ -71,7 +71,8 @@ def tell_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> None
     if not offer.is_connected:
         setting = f"meta remote-node={offer.node} remote-addr=ADDRESS"
         session.info(
-            f"this machine is the guest {offer.node} of {cluster} once the resource it runs in has '{setting}'"
+            f"this machine becomes the guest node {offer.node} of {cluster} when you add '{setting}' to "
+            "the resource that runs it"
         )
         return
     until = time.monotonic() + CONNECTED_S
@@ -83,17 +84,20 @@ def tell_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> None
                 return
         time.sleep(0.2)
     session.warning(
-        f"{cluster} knows this machine as {offer.node}, and has not connected yet: 'crm status' there says why"
+        f"this machine is registered in {cluster} as {offer.node}, but is not connected yet: run 'crm "
+        "status' on a cluster node for the reason"
     )
 
 
 def leave(session: ShellSession) -> None:
     """Stop this remote node and remove its certificate. A remote node cannot remove itself from the CIB."""
     has_person(session)
-    if not session.confirm("Move away what runs on this remote node, and take its certificate away for good?"):
-        raise CommandError("nothing was done: say yes, or use -y")
+    if not session.confirm("Move all resources off this remote node and remove its certificate permanently?"):
+        raise CommandError("nothing was done: confirm at the prompt, or use -y")
     put_away_remote(NodeDirectories.from_environment())
-    session.info("this machine belongs to no cluster any more; if that still lists it: 'crm cluster remove NODE' there")
+    session.info(
+        "this machine has left the cluster; if it is still listed, run 'crm cluster remove NODE' on a cluster node"
+    )
 
 
 def forget(session: ShellSession, name: str, force: bool) -> None:
@@ -104,8 +108,8 @@ def forget(session: ShellSession, name: str, force: bool) -> None:
         edit(session.backend, partial(_stop_connection, name=name), force)
         wait_until_idle(session)
         if not force and (holders := active_nodes(session.read_cib(), name)):
-            text = f"the connection to {name} does not stop on {holders[0]}: 'crm status' says why"
-            raise CommandError(f"{text}; -F removes it all the same")
+            text = f"the connection to {name} did not stop on {holders[0]}: run 'crm status' for the reason"
+            raise CommandError(f"{text}, or use -F to remove the node anyway")
     if known is not None:
         edit(session.backend, partial(_disconnect, name=name, launcher=known.launcher), force)
         if session.backend.live and not session.dry_run:
@@ -113,7 +117,9 @@ def forget(session: ShellSession, name: str, force: bool) -> None:
     edit(session.backend, partial(_remove_entry, name=name), force)
     forget_node_status(session.backend, name, name)
     if not session.dry_run:
-        session.info(f"{name} is no node any more, and its certificate is worthless; there: 'crm cluster leave'")
+        session.info(
+            f"{name} was removed and its certificate is no longer valid; run 'crm cluster leave' on that machine"
+        )
 
 
 def _stop_connection(copy: WorkingCopy, name: str) -> None:

@@ -57,27 +57,33 @@ def _tell(session: ShellSession, client: Client) -> None:
     nodes, off = times_of(client)
     if idle := [name for name, times in nodes.items() if times.days is None]:
         if session.dry_run:
-            session.info(f"{', '.join(idle)} would begin to measure")
+            session.info(f"{', '.join(idle)} would start measuring")
             return
         measure(client, on=True)
-        session.info(f"pauses and round trips are measured on {', '.join(idle)} from now on, day and night")
+        session.info(f"pauses and round-trip times are now measured continuously on {', '.join(idle)}")
     if len(idle) < len(nodes):
         session.out(_table(nodes))
     for name in off:
-        session.warning(f"{name} is off: nothing is known of it")
+        session.warning(f"{name} is offline, so its measurements are not available")
     proposal = propose(nodes)
     if left_ms := missing_ms(nodes):
-        session.info(f"enter this again in {in_words(-(-left_ms // 60_000) * 60)}: a proposal takes an hour")
+        session.info(
+            f"run this command again in {in_words(-(-left_ms // 60_000) * 60)}: a proposal requires one hour "
+            "of measurements"
+        )
     else:
-        session.out(f"Proposed: {_setting(proposal.deadtime_ms)} ({proposal.why}). 'crm cluster timing set' sets it.")
+        session.out(
+            f"Proposed: {_setting(proposal.deadtime_ms)} ({proposal.why}). To apply it, run 'crm cluster timing set'."
+        )
         session.out(_RISK)
     if len(idle) < len(nodes) and (shortest := min(each.deadtime_ms for each in nodes.values())) < proposal.deadtime_ms:
-        session.warning(f"deadtime is {shortest}ms, and should be {proposal.deadtime_ms}ms at least: {proposal.why}")
+        session.warning(f"deadtime is {shortest}ms, but should be at least {proposal.deadtime_ms}ms: {proposal.why}")
 
 
 _RISK = (
-    "A node that stands still for longer is lost, and with fencing it is reset. Snapshots, backups and live\n"
-    "migrations of virtual machines do that: measure while they happen."
+    "A node that pauses for longer than deadtime is declared lost, and fenced if fencing is enabled. "
+    "Snapshots,\nbackups and live migrations of virtual machines cause such pauses, so measure while "
+    "they run."
 )
 
 
@@ -102,28 +108,36 @@ def _set(session: ShellSession, given_ms: int | None) -> None:
     client = session.backend.client()
     nodes, off = times_of(client)
     if off:
-        text = f"timing: {', '.join(off)} would come back with other times, and be lost again and again"
-        raise CommandError(text, ("start all nodes first, or remove those that are gone",), rc=exit_codes.UNAVAILABLE)
+        text = (
+            f"timing: offline nodes ({', '.join(off)}) would rejoin with different timeouts and be declared "
+            "lost repeatedly"
+        )
+        raise CommandError(
+            text, ("start all nodes first, or remove those that no longer exist",), rc=exit_codes.UNAVAILABLE
+        )
     proposal = propose(nodes)
     deadtime_ms = proposal.deadtime_ms if given_ms is None else given_ms
     is_shorter = deadtime_ms < max(times.deadtime_ms for times in nodes.values())
     if (given_ms is None or (is_shorter and not session.force)) and missing_ms(nodes):
-        text = "timing: not every node has measured for an hour: 'crm cluster timing' begins that, and tells how far"
-        raise CommandError(text, ("'crm -F cluster timing set DEADTIME' sets one unseen",))
+        text = (
+            "timing: not every node has measured for an hour: run 'crm cluster timing' to start measuring "
+            "or see the progress"
+        )
+        raise CommandError(text, ("to set a value without measurements, run 'crm -F cluster timing set DEADTIME'",))
     if is_shorter and deadtime_ms < proposal.deadtime_ms and not session.force:
         text = f"timing: {deadtime_ms}ms is not safe, expected {proposal.deadtime_ms}ms or more: {proposal.why}"
-        raise CommandError(text, ("'crm -F' sets it all the same",))
+        raise CommandError(text, ("use 'crm -F' to set it anyway",))
     if session.dry_run:
-        session.info(f"{', '.join(nodes)} would go on with {_setting(deadtime_ms)}")
+        session.info(f"{', '.join(nodes)} would use {_setting(deadtime_ms)}")
         return
     set_times(client, nodes, deadtime_ms)
-    session.info(f"{', '.join(nodes)}: {_setting(deadtime_ms)}, in ha.cf and in force")
+    session.info(f"{', '.join(nodes)}: {_setting(deadtime_ms)}, applied and saved in ha.cf")
 
 
 def _off(session: ShellSession, client: Client) -> None:
     nodes, _ = times_of(client)
     if session.dry_run:
-        session.info(f"{', '.join(nodes)} would forget what was measured, and measure no more")
+        session.info(f"{', '.join(nodes)} would stop measuring and discard the measurements")
         return
     measure(client, on=False)
-    session.info(f"{', '.join(nodes)}: nothing is measured any more; the times stay as they are")
+    session.info(f"{', '.join(nodes)}: measuring has stopped; the timeouts are unchanged")
