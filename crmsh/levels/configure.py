@@ -1,4 +1,4 @@
-"""The configure level: the working copy of the configuration, its commands and objects."""
+"""The `configure` level, which edits a working copy of the configuration."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ else:
 
 
 def enter_line(session: ShellSession, line: str, words: list[Word] | None = None) -> None:
-    """Take in a configuration line or a comment. `words`: those of the line, where it was split already."""
+    """Add an object definition or a comment to the working copy. Pass `words` if the line is already split."""
     if line.startswith("resource"):
         _heed_old_word(session, line)
     session.copy.enter(line, words)
@@ -47,7 +47,10 @@ def enter_line(session: ShellSession, line: str, words: list[Word] | None = None
 
 
 def _heed_old_word(session: ShellSession, line: str) -> None:
-    """`resource` is an old word for primitive, and the name of a level: `resource start vip` is meant for that."""
+    """Reject lines such as `resource start vip`, which are meant for the `resource` level.
+
+    In `configure`, `resource` is an old synonym for `primitive`.
+    """
     words = line.split(maxsplit=2)
     if words[0] != "resource":
         return
@@ -60,7 +63,7 @@ def _heed_old_word(session: ShellSession, line: str) -> None:
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """Print objects as lines or as XML."""
+    """Print configuration objects in crm syntax, XML or JSON."""
     first = arguments[0].removeprefix("--output-as=") if arguments else ""
     form = first if first in ("xml", "json") else ""
     terms = arguments[1:] if form else arguments
@@ -78,7 +81,7 @@ def show(session: ShellSession, arguments: list[str]) -> None:
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
-    """Remove objects and what depends on them."""
+    """Delete objects, and update or delete the objects that refer to them."""
     force = session.force or any(word in ("-f", "--force", "force") for word in arguments)
     names = [word for word in arguments if word not in ("-f", "--force", "force")]
     if not names:
@@ -94,7 +97,7 @@ def rename(session: ShellSession, arguments: list[str]) -> None:
 
 
 def modgroup(session: ShellSession, arguments: list[str]) -> None:
-    """Add to or remove from a group."""
+    """Add a resource to a group or remove it."""
     usage = "modgroup GROUP add RSC [after|before RSC] | modgroup GROUP remove RSC"
     if len(arguments) < 3 or arguments[1] not in ("add", "remove"):
         raise CommandError(f"usage: {usage}")
@@ -108,26 +111,26 @@ def modgroup(session: ShellSession, arguments: list[str]) -> None:
 
 
 def set_value(session: ShellSession, arguments: list[str]) -> None:
-    """Change one value."""
+    """Set one parameter or operation attribute of a resource."""
     session.copy.set_value(arguments[0], arguments[1])
 
 
 def erase(session: ShellSession, arguments: list[str]) -> None:
-    """Remove everything."""
+    """Delete all objects except the nodes or, with `nodes`, the nodes."""
     if arguments and arguments[0] != "nodes":
         raise CommandError("erase: expected nothing or 'nodes'")
     session.copy.erase(nodes=bool(arguments))
 
 
 def refresh(session: ShellSession, arguments: list[str]) -> None:
-    """Drop the changes and read again."""
+    """Discard the pending changes and reload the configuration."""
     if session.has_copy and session.copy.changed and not session.confirm("All changes will be dropped. Go on?", True):
         return
     session.drop_copy()
 
 
 def leave(session: ShellSession) -> None:
-    """Leave nothing pending; what was refused is not tried again unless somebody is there."""
+    """Commit or discard pending changes on leaving the level. A rejected commit is retried only interactively."""
     refused = session.has_copy and session.copy.was_refused and not session.interactive
     if not session.has_copy or not session.copy.changed or refused:
         session.drop_copy()

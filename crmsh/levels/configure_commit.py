@@ -1,4 +1,4 @@
-"""The configure level's checks of the working copy, and writing it."""
+"""`crm configure verify` and `commit`: check the working copy and write it to the CIB."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ else:
 
 
 def tell_agents_doubts(session: ShellSession, line: str) -> None:
-    """At the prompt: say at once what an agent will not like, while it is easily put right."""
-    # About this one alone: hundreds of lines may be pasted.
+    """Warn immediately about parameter problems in a primitive that was entered at the prompt."""
+    # Check only this primitive, because the user may paste hundreds of lines.
     element = session.copy.find(next((word.text for word in split_words(line)[1:2]), ""))
     if element is not None and element.tag == "primitive":
         for report in check_agent(session.copy, element, session.backend.client() if session.backend.live else None):
@@ -40,7 +40,10 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
 
 
 def report_problems(session: ShellSession, since_base: bool = False, copy: WorkingCopy | None = None) -> bool:
-    """Tell what is wrong with the working copy. Returns whether anything is an error. `since_base`: see `problems`."""
+    """Print the working copy's errors and warnings, and return whether there are errors.
+
+    For `since_base`, see `problems`.
+    """
     copy, whole = copy or session.copy, not since_base
     checks = (whole or session.backend.live or session.interactive) and session.preference("check-frequency") != "never"
     reports = check_resources(copy, session.backend, whole=whole) if checks else []
@@ -83,7 +86,7 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
 
 
 def write_copy(session: ShellSession, force: bool) -> None:
-    """Write the working copy, which was checked, as one change. Raises CommandError; then nothing was written."""
+    """Write the verified working copy atomically. Raise CommandError if the write is rejected."""
     try:
         write(session.copy, session.backend, force)
     except Conflict as error:
@@ -98,7 +101,10 @@ def write_copy(session: ShellSession, force: bool) -> None:
 
 
 def _lets_go(session: ShellSession, force: bool) -> bool:
-    """Name what runs and would be left out, and ask. Returns whether somebody agreed; raises CommandError."""
+    """Ask for confirmation if the commit removes running resources.
+
+    Return whether a confirmation was needed and given, or raise CommandError if it is declined.
+    """
     copy = session.copy
     names = stopped_by(copy, session.backend)
     gone = let_go(copy.base, copy.root) if session.backend.live and copy.let_go else names
@@ -115,7 +121,10 @@ def _lets_go(session: ShellSession, force: bool) -> bool:
 
 
 def _accepts_plan(session: ShellSession, agreed: bool) -> bool:
-    """Say what the cluster will do, and ask where the change interrupts what runs, unless somebody agreed already."""
+    """Print the planned actions and return whether to commit.
+
+    Ask first if running resources would be interrupted, unless the user has already `agreed`.
+    """
     found = consequences(session.copy)
     for line in found.plan:
         session.info(line)
@@ -123,7 +132,7 @@ def _accepts_plan(session: ShellSession, agreed: bool) -> bool:
 
 
 def on_leaving(session: ShellSession) -> None:
-    """Write pending changes when nobody is there to be asked, else ask."""
+    """Commit the pending changes on leaving the level. In an interactive session, ask first."""
     asked = session.interactive and not session.by_line
     if asked and not session.confirm("There are changes pending. Do you want to commit them?"):
         session.drop_copy()
@@ -136,4 +145,4 @@ def on_leaving(session: ShellSession) -> None:
                 commit(session, [])
     finally:
         if session.by_line:
-            session.drop_copy()  # a refused line leaves nothing behind
+            session.drop_copy()  # a rejected one-line command must not leave pending changes

@@ -1,4 +1,4 @@
-"""`configure import`: the files of another system, shown as what they would become, and committed."""
+"""`crm configure import`: convert a keepalived or cman configuration, preview it and commit it."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from manage.importing.proposal import Proposal, Source, account_of
 
 
 def import_files(session: ShellSession, arguments: list[str]) -> None:
-    """Show what the files become, ask where somebody is there, and commit it as one change."""
+    """Print the converted configuration, ask for confirmation on a terminal, and commit it atomically."""
     if session.has_copy and session.copy.changed:
         raise CommandError("import is a change of its own, and others are pending: 'commit' or 'refresh' first")
     sources = [_source(word) for word in arguments]

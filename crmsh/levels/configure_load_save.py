@@ -1,4 +1,4 @@
-"""The configuration as text: taken in from files, written to them, changed in an editor or by a program."""
+"""`crm configure load`, `save`, `edit` and `filter`, which handle the configuration as text."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from manage.language.objects import ConfigurationObject
 
 
 def load(session: ShellSession, arguments: list[str]) -> None:
-    """Take in a file."""
+    """Load objects from a file, a URL or standard input into the working copy."""
     words = list(arguments)
     as_xml = bool(words) and words[0] == "xml"
     if as_xml:
@@ -96,7 +96,7 @@ def edit(session: ShellSession, arguments: list[str]) -> None:
     with text_to_edit(before, session.obscured) as name:
         while True:
             edit_file(name, session.preference("editor"))
-            with open(name, encoding="utf-8") as edited:  # an editor may have put another file in its place
+            with open(name, encoding="utf-8") as edited:  # reopen by name: the editor may have replaced the file
                 text = edited.read()
             if text == before:
                 session.info("nothing was changed")
@@ -136,7 +136,7 @@ def _take_back(session: ShellSession, arguments: list[str], text: str) -> None:
 
 
 def keep_refused(session: ShellSession, arguments: list[str]) -> None:
-    """Keep the objects that were changed and could not be committed, where the session ends with them."""
+    """Save the changed objects to a file after a rejected commit, so that they survive the end of the session."""
     if changed := changed_objects(session.copy):
         session.info(
             f"what was changed is not lost: {keep(shown(session.copy, changed, obscure=()), session.obscured)}"
@@ -144,7 +144,7 @@ def keep_refused(session: ShellSession, arguments: list[str]) -> None:
 
 
 def filter_objects(session: ShellSession, arguments: list[str]) -> None:
-    """Change objects by a program."""
+    """Pipe objects through a shell command and replace them with its output."""
     program, *terms = arguments
     before = _editable(session, terms)
     done = subprocess.run(

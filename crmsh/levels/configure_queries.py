@@ -1,4 +1,4 @@
-"""The configure level's questions: what differs, what the cluster would do, what holds and what agents advise."""
+"""`crm configure` commands that inspect the working copy: diff, simulation, properties, timeouts and graph."""
 
 from __future__ import annotations
 
@@ -15,22 +15,22 @@ from manage.ground.errors import did_you_mean
 
 
 def show_changes(session: ShellSession, arguments: list[str]) -> None:
-    """The changes that are pending, line by line."""
+    """Print the pending changes as a diff."""
     before, after = to_line(session.copy.base).encode(), session.copy.text.encode()
     session.out("\n".join(configuration_differences(before, after, ("in force", "working copy"), context=1)))
 
 
 def explain(session: ShellSession, arguments: list[str]) -> None:
-    """Why a resource would be where the working copy puts it."""
+    """Explain where the scheduler would place a resource with the working copy."""
     session.out("\n".join(explanation_of(session.copy.document, *arguments)))
 
 
 _PTEST_WORDS = ("scores", "utilization", "actions", "nograph")
-"""Words of `ptest`; nograph is for those who are used to it: nothing is drawn here."""
+"""Arguments of `ptest`. `nograph` is accepted for compatibility; `ptest` never draws a graph."""
 
 
 def simulate(session: ShellSession, arguments: list[str]) -> None:
-    """Say what the cluster would do with the working copy."""
+    """Print the actions that the cluster would take if the working copy were committed."""
     unknown = next((word for word in arguments if word not in _PTEST_WORDS and word.strip("v")), "")
     if unknown:
         raise CommandError(f"ptest: unknown word '{unknown}': expected {', '.join(_PTEST_WORDS)}")
@@ -44,7 +44,7 @@ def simulate(session: ShellSession, arguments: list[str]) -> None:
 
 
 def get_property(session: ShellSession, arguments: list[str]) -> None:
-    """Values of cluster properties."""
+    """Print the values of cluster properties, or list all property names."""
     as_boolean = arguments[:1] in (["-t"], ["--true"])
     names = arguments[1:] if as_boolean else arguments
     if not names:
@@ -59,13 +59,13 @@ def get_property(session: ShellSession, arguments: list[str]) -> None:
 
 
 def default_timeouts(session: ShellSession, arguments: list[str]) -> None:
-    """Set timeouts to what the agents advise."""
+    """Set operation timeouts to the values that the agents recommend."""
     for name in arguments:
         apply_advised_timeouts(session.copy, name)
 
 
 def operations(session: ShellSession, arguments: list[str]) -> None:
-    """What holds for each operation, and where it is from."""
+    """Print the effective settings of each operation and their source."""
     for name in arguments or session.copy.names("primitive"):
         session.out("\n".join(operation_lines(session.copy, name)))
 

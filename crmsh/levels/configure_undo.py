@@ -1,4 +1,4 @@
-"""Going back: to what the working copy was before a command, and to earlier versions of the configuration."""
+"""`crm configure undo`, `redo` and `checkpoints`: revert edits or restore an earlier configuration."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from manage.configuration.versions import checkpoints as checkpoints_of
 from manage.configuration.versions import kept_versions, take_version
 
 CHECKPOINTS_SHOWN = 21
-"""So many versions are compared for `checkpoints`."""
+"""The number of versions that `checkpoints` compares."""
 
 
 def undo(session: ShellSession, arguments: list[str]) -> None:
-    """Take the last change of the working copy back; where nothing is pending, the last commit."""
+    """Undo the last change to the working copy or, if nothing is pending, the last commit."""
     line = session.copy.undo()
     if line:
         session.info(f"undone: {line}")
@@ -25,7 +25,7 @@ def undo(session: ShellSession, arguments: list[str]) -> None:
 
 
 def redo(session: ShellSession, arguments: list[str]) -> None:
-    """Make a change again that was taken back."""
+    """Reapply the last change that was undone."""
     line = session.copy.redo()
     if not line:
         raise CommandError("nothing was undone that could be done again")
@@ -33,7 +33,7 @@ def redo(session: ShellSession, arguments: list[str]) -> None:
 
 
 def checkpoints(session: ShellSession, arguments: list[str]) -> None:
-    """The versions that were committed, or one of them as the working copy."""
+    """List the earlier committed versions, or load one into the working copy."""
     versions = _versions()
     if arguments:
         if not is_number(arguments[0]) or not 0 < int(arguments[0]) < len(versions):

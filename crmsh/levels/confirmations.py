@@ -1,4 +1,4 @@
-"""Whether there is somebody to ask, what he has answered beforehand, and whether he means this machine."""
+"""Helpers for commands that need confirmation: terminal detection, -y and -F, and the live CIB check."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ FORCE = ("-F", "--force")
 
 
 def has_person(session: ShellSession) -> bool:
-    """Whether somebody can answer; a single command on a terminal becomes a dialog then."""
+    """Return whether the session can prompt the user. A single command on a terminal becomes interactive."""
     if session.ask is None and sys.stdin.isatty() and sys.stdout.isatty() and not session.line_number:
         session.ask, session.interactive = input, True
     return session.ask is not None
 
 
 def with_answers(run: Run) -> Run:
-    """Let -y and -F, wherever they stand, hold for this one command, which does not see them."""
+    """Wrap a command so that -y and -F are accepted at any position and apply only to that command."""
 
     @wraps(run)
     def answered(session: ShellSession, arguments: list[str]) -> None:
@@ -34,7 +34,7 @@ def with_answers(run: Run) -> Run:
 
 
 def refuse_file(session: ShellSession) -> None:
-    """What changes this machine has no meaning for who works on a file. Raises CommandError."""
+    """Raise CommandError if the session uses a CIB file. Commands that change this machine need the live CIB."""
     backend = session.backend
     if not backend.live:
         raise CommandError(f"this is about the machine, but the commands work on the file {backend.name}")

@@ -1,4 +1,4 @@
-"""`crm console`: pages in a browser about the cluster, a file, a shadow copy or a report."""
+"""`crm console`: the web console for the cluster, a CIB file, a shadow CIB or a report."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ ON_NODE = {
     "token": "let a program in, or say which ones are",
     "certificate": "one of your own for browsers",
 }
-"""What the first word may be instead of a name."""
+"""Subcommands and their descriptions. Any other first argument is a file name."""
 _TAKES_MORE = ("enable", "token", "certificate")
 _DOOR = "console.loopback"
-"""It is above the shell, and what it needs is not installed everywhere."""
+"""Imported by name, because it belongs to a higher layer and its dependencies are optional."""
 
 
 def console(session: ShellSession, arguments: list[str]) -> None:
-    """Serve pages on this machine's loopback address until Ctrl-C, or see to the console of this node."""
+    """Manage this node's console service, or serve a file on the loopback address until Ctrl-C."""
     name, *rest = arguments
     if rest and name not in _TAKES_MORE:
         raise CommandError(f"'{rest[0]}' is too much: expected one name, or one of {', '.join(_TAKES_MORE)}")

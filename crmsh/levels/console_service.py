@@ -1,4 +1,4 @@
-"""`crm console enable` and what belongs to it: the web console of this node, which systemd runs."""
+"""The `crm console` subcommands that manage this node's web console service, tokens and certificate."""
 
 from __future__ import annotations
 
@@ -37,31 +37,31 @@ _USAGE = "console enable [PORT] [--all] [--behind ADDRESS [--at /PATH]]"
 _PATH = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+")
 
 
-# `crm console certificate`: what browsers see instead of the certificate that the cluster makes.
+# `crm console certificate`: a user-supplied TLS certificate that replaces the generated one.
 
 
 OWN = "console.pem"
-"""Beside ha.cf, as `console.privileged.certificate` looks for it."""
+"""The certificate's file name in the ha.cf directory, where `console.privileged.certificate` reads it."""
 _CERTIFICATE_USAGE = "console certificate FILE | --remove"
 _EXPECTED = "expected: the private key without a password, the certificate, and those between it and its CA, as PEM"
 _SOON = "the console shows it within a minute"
 
 
-# `crm console token`: by which programs use the web console.
+# `crm console token`: tokens for the REST API.
 
 
 PREFIX = "pk_"
-"""Tells people, and programs that look for secrets in files, what it is."""
+"""Makes a token recognisable to people and to secret scanners."""
 DAYS = 90
 DAYS_MAX = 3650
 _DAY_S = 86_400
 _ID = 8
-"""So many characters of the digest name a token."""
+"""The number of digest characters that form a token's id."""
 _TOKEN_USAGE = "console token [USER [--days N] [--look]] | --revoke ID"
 
 
 def token(session: ShellSession, arguments: list[str]) -> None:
-    """List them, make one, or end one."""
+    """List, create or revoke API tokens."""
     names, options = _names_and_options(arguments, ("--look",), ("--days", "--revoke"), _TOKEN_USAGE)
     text = users_text()
     users = read_users(text)
@@ -99,7 +99,7 @@ def _show(session: ShellSession, users: RemoteUsers) -> None:
 
 
 def _named(users: RemoteUsers, name: str) -> str:
-    """The digest that an id stands for. Raises CommandError."""
+    """Return the token digest that starts with `name`. Raise CommandError unless exactly one matches."""
     found = [digest for digest in users.tokens if digest.startswith(name.lower())]
     if len(found) != 1:
         what = "more than one token begins" if found else "no token begins"
@@ -121,7 +121,7 @@ def _day(at: int) -> str:
 
 
 def certificate(session: ShellSession, arguments: list[str]) -> None:
-    """Put one in place that can be used, or go back to that of the cluster."""
+    """Validate and install a TLS certificate, or revert to the generated one."""
     names, options = _names_and_options(arguments, ("--remove",), (), _CERTIFICATE_USAGE)
     place = NodeDirectories.from_environment().config / OWN
     if len(names) + len(options) != 1:
@@ -150,7 +150,7 @@ def certificate(session: ShellSession, arguments: list[str]) -> None:
 
 
 class RunningConsole(msgspec.Struct, frozen=True):
-    """What a console that runs says of itself."""
+    """The status reported by a running console: URLs, certificate fingerprint and optional login code."""
 
     addresses: list[str]
     fingerprint: str
@@ -158,7 +158,7 @@ class RunningConsole(msgspec.Struct, frozen=True):
 
 
 def enable(session: ShellSession, arguments: list[str]) -> None:
-    """Have it run now and after each boot; with --all on the other nodes too."""
+    """Start the console and enable it at boot. With `--all`, do so on every node."""
     ports, options = _names_and_options(arguments, ("--all",), ("--behind", "--at"), _USAGE)
     on_all = options.pop("--all", None) is not None
     for port in ports:
@@ -185,12 +185,12 @@ def enable(session: ShellSession, arguments: list[str]) -> None:
 
 
 def disable(session: ShellSession, arguments: list[str]) -> None:
-    """End it, and start it no more."""
+    """Stop the console and disable it at boot."""
     run_program(["systemctl", "disable", "--now", CONSOLE])
 
 
 def open_(session: ShellSession, arguments: list[str]) -> None:
-    """An address that lets in one browser, once."""
+    """Print a one-time login URL."""
     console = _ask("open")
     first, *others = (f"{address}/enter/{console.word}" for address in console.addresses)
     session.out(first)
@@ -199,12 +199,12 @@ def open_(session: ShellSession, arguments: list[str]) -> None:
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
-    """Where it answers."""
+    """Print the console's URLs and certificate fingerprint."""
     _tell(session, _ask("status"))
 
 
 def _service_options(ports: Sequence[str], options: Mapping[str, str]) -> str:
-    """As `pacekeeper console` takes them; empty: they stay as they are. Raises CommandError."""
+    """Return the options for `pacekeeper console`, or "" to keep the current ones. Raise CommandError if invalid."""
     try:
         if "--behind" in options:
             ip_address(options["--behind"])
@@ -222,7 +222,7 @@ COMMANDS: dict[str, Callable[[ShellSession, list[str]], None]] = {
 
 
 def check_installed() -> None:
-    """Raises CommandError where something that the console needs is missing."""
+    """Raise CommandError if a dependency of the console is not installed."""
     missing = next((name for name in ("starlette", "uvicorn") if find_spec(name) is None), "")
     if missing:
         details = ("with pip: pip install 'pacekeeper[console]'",)
@@ -263,7 +263,7 @@ def _ask(word: str) -> RunningConsole:
 
 
 def carry_out(session: ShellSession, name: str, arguments: list[str]) -> None:
-    """One of `COMMANDS`."""
+    """Run the subcommand `name` from `COMMANDS`."""
     COMMANDS[name](session, arguments)
 
 
@@ -274,12 +274,15 @@ ENABLE_S = 120.0
 
 
 def enable_others(session: ShellSession, arguments: Sequence[str]) -> None:
-    """Have the console run on them as here, with the same users and logins. Raises CommandError for who is left out."""
+    """Enable the console on the other nodes, with the same options, users and sessions.
+
+    Raise CommandError if any node fails.
+    """
     others = [node for node in known_nodes(session.backend) if not is_here(node)]
     if not others:
         session.info("this is the only node")
         return
-    # First the users and the key of the sessions: else each node would make its own.
+    # Copy the users and the session key first, or each node would generate its own key.
     failed = copy_to(session, others)
     ready = [node for node in others if node not in failed]
     for ran in run_on(ready, ["crm", "console", "enable", *arguments], ENABLE_S):
@@ -292,13 +295,13 @@ def enable_others(session: ShellSession, arguments: Sequence[str]) -> None:
         raise CommandError(f"the console does not run on {', '.join(failed)}; there: crm console enable")
 
 
-# What stands behind a command of `crm console`: names, and options with and without a value.
+# Argument parsing for the subcommands.
 
 
 def _names_and_options(
     arguments: Sequence[str], flags: Collection[str], valued: Collection[str], usage: str
 ) -> tuple[list[str], dict[str, str]]:
-    """The names, and the options with their values, which are empty for `flags`. Raises CommandError."""
+    """Split arguments into positional names and options. Flags get an empty value. Raise CommandError if invalid."""
     names: list[str] = []
     found: dict[str, str] = {}
     words = iter(arguments)

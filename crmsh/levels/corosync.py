@@ -1,4 +1,4 @@
-"""The corosync level: corosync.conf of this node, and what Corosync's own tools tell. Source: crm(8)."""
+"""The `corosync` level, modelled on crmsh's: edit corosync.conf and show Corosync's status."""
 
 from __future__ import annotations
 
@@ -41,14 +41,14 @@ _STATUS = {
     "qdevice": ("corosync-qdevice-tool", "-sv"),
 }
 _NO_QUORUM = 2
-"""With this corosync-quorumtool has told all the same."""
+"""Exit code with which corosync-quorumtool reports a valid status without quorum."""
 _LOG_BYTES_MAX = 4 << 20
 _FILE_S = 60.0
 _NEXT = "this is the file of this node: 'crm corosync push', then 'crm corosync reload', puts it in force"
 
 
 def _on_corosync(run: Run, without: Run | None = None) -> Run:
-    """On a node whose corosync.conf only is there for programs to read, `without` answers; else it is refused."""
+    """Wrap a command that needs the Corosync stack. With the native stack, run `without` or raise CommandError."""
 
     @wraps(run)
     def checked(session: ShellSession, arguments: list[str]) -> None:
@@ -65,7 +65,7 @@ def _on_corosync(run: Run, without: Run | None = None) -> Run:
 
 
 def _get_without(session: ShellSession, arguments: list[str]) -> None:
-    """What corosync-cmapctl tells, whose keys have the number of a node where the file has one section for each."""
+    """Answer `get` from the emulated corosync-cmapctl, ignoring the node indexes in its keys."""
     values = corosync_cmapctl.values_of(look()).items()
     session.out("\n".join(each.text for key, each in values if re.sub(r"\.\d+(?=\.)", "", key) == arguments[0]))
 
@@ -88,17 +88,17 @@ def _reload_without(session: ShellSession, arguments: list[str]) -> None:
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """The file as it is."""
+    """Print this node's corosync.conf."""
     session.out(readable(here.read_text()))
 
 
 def get(session: ShellSession, arguments: list[str]) -> None:
-    """All values of a path; nothing where it has none."""
+    """Print all values at a dotted path in corosync.conf."""
     session.out(readable("\n".join(here.read_root().all(arguments[0]))))
 
 
 def set_value(session: ShellSession, arguments: list[str]) -> None:
-    """Set a value, or with an empty one take it out."""
+    """Set a value in corosync.conf. An empty value removes the setting."""
     path, value, *rest = arguments
     if (top := path.partition(".")[0]) not in _SECTIONS:
         near = did_you_mean(top, _SECTIONS) or f"; there are {', '.join(_SECTIONS)}"
@@ -110,7 +110,7 @@ def set_value(session: ShellSession, arguments: list[str]) -> None:
 
 
 def add_node(session: ShellSession, arguments: list[str]) -> None:
-    """One more node in the list."""
+    """Add a node to the node list in corosync.conf."""
     try:
         addresses = [host(word) for word in arguments[0].split(",")]
         name = node_name(arguments[1]) if arguments[1:] else ""
@@ -128,7 +128,7 @@ def add_node(session: ShellSession, arguments: list[str]) -> None:
 
 
 def del_node(session: ShellSession, arguments: list[str]) -> None:
-    """One node less in the list."""
+    """Remove a node from the node list in corosync.conf."""
 
     def removed(text: str) -> str:
         root, word = parse(text), arguments[0]
@@ -142,7 +142,7 @@ def del_node(session: ShellSession, arguments: list[str]) -> None:
 
 
 def edit(session: ShellSession, arguments: list[str]) -> None:
-    """Change a copy in the editor; it takes the file's place if Corosync takes it."""
+    """Edit a copy of corosync.conf, and install it if Corosync accepts it."""
     before = here.read_text()
     with tempfile.NamedTemporaryFile(prefix="corosync-", suffix=".conf", delete=False) as copy:
         copy.write(encoded(before))
@@ -164,7 +164,10 @@ def _change(session: ShellSession, change: Callable[[str], str]) -> None:
 
 
 def _take(session: ShellSession, before: str, after: str, told: str = _NEXT) -> None:
-    """A file with which Corosync would not start again is refused, unless it is so already."""
+    """Validate and write corosync.conf.
+
+    Reject a file that Corosync cannot start with, unless the old file had the same errors.
+    """
     if after == before:
         return
     with here.about_conf():
@@ -185,7 +188,10 @@ def _take(session: ShellSession, before: str, after: str, told: str = _NEXT) -> 
 
 
 def _refuse_new_risks(session: ShellSession, before: str, after: str) -> None:
-    """Allow the risks that the file already has, so that it can be repaired one value at a time."""
+    """Reject a change that adds a risk.
+
+    Existing risks are allowed, so that a file can be repaired one value at a time.
+    """
     cluster, known = _running_cluster(session), []
     with suppress(Failure):
         known = _risks(cluster, before)
@@ -199,7 +205,7 @@ def _risks(cluster: Rollout | None, text: str) -> list[Risk]:
 
 
 def _running_cluster(session: ShellSession) -> Rollout | None:
-    """Return None if Pacekeeper does not run here or has no DC."""
+    """Return a `Rollout` for the running cluster, or None if Pacekeeper is not running here or has no DC."""
     try:
         return Rollout(session.backend.client()) if here.is_engine() else None
     except Failure:
@@ -214,7 +220,7 @@ def _refuse_own_file(cluster: Rollout | None) -> None:
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
-    """What Corosync's own tools tell."""
+    """Print the ring, quorum or quorum device status, using Corosync's own tools."""
     kind = arguments[0] if arguments else "ring"
     if kind not in (*_STATUS, "qnetd"):
         raise CommandError(f"status: '{kind}': expected {', '.join(_STATUS)} or qnetd")
@@ -236,7 +242,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 
 
 def reload(session: ShellSession, arguments: list[str]) -> None:
-    """Have all nodes of the ring read their files again."""
+    """Reload corosync.conf on all nodes."""
     if not session.force:
         _refuse_harm(session)
     if not session.dry_run:
@@ -245,7 +251,7 @@ def reload(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _refuse_harm(session: ShellSession) -> None:
-    """As far as the cluster can be asked."""
+    """Reject an unsafe reload. The checks that compare nodes are skipped if the cluster is unreachable."""
     rollout = _running_cluster(session)
     _refuse_own_file(rollout)
     if rollout is None:
@@ -257,7 +263,7 @@ def _refuse_harm(session: ShellSession) -> None:
 
 
 def log(session: ShellSession, arguments: list[str]) -> None:
-    """The end of the file that Corosync logs into."""
+    """Print the end of Corosync's log file."""
     name = here.read_root().get("logging.logfile")
     if not name:
         raise CommandError("corosync.conf names no logging.logfile: 'journalctl -u corosync' has what it logs")
@@ -271,14 +277,14 @@ def log(session: ShellSession, arguments: list[str]) -> None:
 
 
 def diff(session: ShellSession, arguments: list[str]) -> None:
-    """Say where the file differs from this node's."""
+    """Compare this node's corosync.conf with the other nodes' copies."""
     options = [word for word in arguments if word == "--checksum"]
     if nodes := _others([word for word in arguments if word not in options], session):
         cluster.compare_file(session, [str(here.conf_path()), *options, *nodes])
 
 
 def push(session: ShellSession, arguments: list[str]) -> None:
-    """Give other nodes this node's file."""
+    """Copy this node's corosync.conf to other nodes."""
     here.read_root()
     if not session.force:
         _refuse_own_file(_running_cluster(session))
@@ -287,7 +293,7 @@ def push(session: ShellSession, arguments: list[str]) -> None:
 
 
 def pull(session: ShellSession, arguments: list[str]) -> None:
-    """Take another node's file."""
+    """Replace this node's corosync.conf with another node's copy."""
     (ran,) = run_on(arguments, ["cat", str(here.conf_path())], _FILE_S)
     if ran.code:
         raise CommandError(f"{ran.node}: {why(ran)}")

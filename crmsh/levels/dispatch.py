@@ -1,4 +1,4 @@
-"""Finding the command of a line and running it; what works at every level."""
+"""Resolve a line to a command and run it. Also implements the commands that are available at every level."""
 
 from __future__ import annotations
 
@@ -27,16 +27,16 @@ else:
     internal_errors = on_demand("crmsh.levels.internal_errors")
 
 _ACTING = ("resource", "node", "maintenance")
-"""Levels whose commands change what runs; `configure` tells it before it commits."""
+"""Levels whose commands report their effect on resources afterwards. `configure` reports it before a commit."""
 
 
 def run_line(session: ShellSession, line: str) -> bool:
-    """Run one line at the session's level; errors are reported. Returns whether it succeeded."""
+    """Run one line at the current level, report any error, and return whether the line succeeded."""
     return _guarded(session, line, lambda: _run(session, line))
 
 
 def _guarded(session: ShellSession, line: str, run: Callable[[], None]) -> bool:
-    """Run something and report what goes wrong; the session is as usable afterwards as before."""
+    """Call `run`, report any error without ending the session, and return whether it succeeded."""
     try:
         run()
     except (Quit, BrokenPipeError):
@@ -80,7 +80,7 @@ def _run(session: ShellSession, line: str) -> None:
 
 
 def _walk(session: ShellSession, line: str, words: list[Word]) -> None:
-    """Follow level names; the last word of a line that is one enters the level, what follows runs inside it."""
+    """Run a line. If it ends with a level name, stay in that level; otherwise return to the current level."""
     entered: list[Level] = []
     path_before = list(session.path)
     try:
@@ -88,7 +88,7 @@ def _walk(session: ShellSession, line: str, words: list[Word]) -> None:
     except Quit:
         raise
     except (Exception, KeyboardInterrupt):
-        # A line that failed leaves the session where it was, not in the levels that it named on its way.
+        # After a failure, return to the level where the line started.
         if session.path[: len(path_before)] == path_before:
             session.path[:] = path_before
         raise
@@ -99,7 +99,7 @@ def _walk(session: ShellSession, line: str, words: list[Word]) -> None:
 
 
 def _follow(session: ShellSession, line: str, words: list[Word], entered: list[Level]) -> bool:
-    """Enter the levels that the words name and run what follows; returns whether the session stays inside."""
+    """Enter the levels named in a line and run its command. Return True if the line named only levels."""
     for place, word in enumerate(words):
         level, name = session.path[-1], word.text
         if name in EVERYWHERE and not (level.is_object and level.is_object(name)):
@@ -129,7 +129,7 @@ def _follow(session: ShellSession, line: str, words: list[Word], entered: list[L
 
 
 def _return_to(session: ShellSession, path: list[Level], entered: list[Level]) -> None:
-    """After a command inside levels that its own line entered: leave them again, innermost first."""
+    """Leave the levels that a one-line command entered, innermost first."""
     if entered and session.path[: len(path)] == path:
         try:
             for level in reversed(entered):
@@ -170,14 +170,14 @@ def _command(session: ShellSession, command: Command, level: Level, arguments: l
 
 
 def _full_name(session: ShellSession, level: Level, name: str) -> str:
-    """The command or level that a name means; a shortened one is confirmed. Raises CommandError for an unknown one."""
+    """Return the full name of a command or level, reporting an abbreviation. Raise CommandError if it is unknown."""
     aliases = [alias for command in level.commands.values() for alias in command.aliases]
     names = [*level.below, *level.commands]
     found = meant_name(level, name)
     if found:
         if name not in names and name not in aliases:
             if session.line_number:
-                # A later command of that beginning would make it mean something else, or nothing.
+                # A command added in a later release could change the meaning of an abbreviation in a script.
                 raise CommandError(f"{name}: No such command; in a file the whole name is needed: '{found}'")
             session.info(f'"{name}" is accepted as "{found}"')
         return found
@@ -192,7 +192,7 @@ def _full_name(session: ShellSession, level: Level, name: str) -> str:
 
 
 def _elsewhere(level: Level, name: str) -> str:
-    """Where a command is that this level does not have: below it, or at the top."""
+    """Return a hint if the command exists at the top level or in a sublevel, otherwise ""."""
     if name in ROOT.below or name in ROOT.commands:
         return "; it is at the top: 'cd /' goes there"
     found = [below for below in level.below if _has(level_below(level, below), name)]
@@ -219,7 +219,7 @@ def _everywhere(session: ShellSession, name: str, arguments: list[str]) -> None:
 
 
 def change_level(session: ShellSession, path: str) -> None:
-    """`cd`: `..`, `/`, names of levels, or a path of them. `-` goes where the session was before."""
+    """Implement `cd`. The path may contain level names, `..` and `/`; `-` returns to the previous level."""
     before = list(session.path)
     if path == "-":
         _move(session, session.previous_path or session.path[:1])
@@ -249,11 +249,11 @@ def _move(session: ShellSession, target: list[Level]) -> None:
 
 
 def leave_all(session: ShellSession) -> None:
-    """At the end of the session: leave every level, so that changes are written or asked about."""
+    """Leave all levels at the end of the session, which commits pending changes or asks about them."""
     _guarded(session, "quit", lambda: _move(session, session.path[:1]))
 
 
-# Commands that people know from clusters with Corosync, and how the same is done here.
+# Unsupported crmsh commands and their alternatives.
 
 
 OTHER_WAYS = {
@@ -263,12 +263,12 @@ _SAME = {"cluster.geo_join": "cluster.geo_init"}
 
 
 def other_way(name: str) -> str:
-    """What to do instead of `LEVEL.COMMAND`; empty where nothing is known."""
+    """Return the alternative to an unsupported `LEVEL.COMMAND`, or "" if there is none."""
     name = name.replace("-", "_")
     return OTHER_WAYS.get(_SAME.get(name, name), "")
 
 
-# The option skill-level: which commands somebody wants to be kept from. It protects from oneself, not from others.
+# The skill-level preference guards against a user's own mistakes. It is not access control.
 
 
 _ADMINISTRATORS_LEVELS = frozenset({"configure", "cib", "cibstatus", "template", "site", "maintenance"})
@@ -277,11 +277,11 @@ _ADMINISTRATORS_COMMANDS = {
     "sbd": frozenset({"configure", "device", "purge"}),
     "script": frozenset({"run", "json"}),
 }
-"""What an operator leaves to others: all that changes the configuration for good."""
+"""Commands that the `operator` skill level excludes because they make lasting changes."""
 
 
 def refuse_unskilled(session: ShellSession, level: str, command: str) -> None:
-    """Raises CommandError where the session's skill level does not cover a command."""
+    """Raise CommandError if the session's skill level does not allow a command."""
     if session.preferences.get("skill-level") != "operator":
         return
     if level in _ADMINISTRATORS_LEVELS or command in _ADMINISTRATORS_COMMANDS.get(level, ()):

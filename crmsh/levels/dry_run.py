@@ -1,7 +1,7 @@
-"""Trials: running a command on a copy of the CIB to say what it would do, and refusing what can't be tried.
+"""Dry runs: run a command on a copy of the CIB, and reject commands that cannot be simulated.
 
-With --dry-run, in a shadow copy and on a file nothing of the running cluster changes. What goes through the session's
-backend is safe by that; this names the commands that go past it.
+With --dry-run, a shadow CIB or a CIB file, the running cluster must not change. The session's backend guarantees this
+for CIB writes. This module lists the commands that bypass the backend.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ _ON_MACHINES = {
     "remote": "certificate copy delete enable password trust",
     "sbd": "configure device purge",
 }
-"""By level, the commands that act on machines: their files, services and agents."""
+"""The commands of each level that change files, control services or run agents."""
 _WRITING = {"configure": "upgrade", "remote": "disable", "resource": "failcount restart", "script": "json"}
-"""Those that may write to the CIB, although -w has nothing to wait for after them."""
+"""Commands that may write to the CIB although `Command.changes` is not set."""
 
 
 def acts_at_once(level: str, command: Command) -> bool:
-    """Whether --dry-run behind a command means something, although it is none that -w waits for."""
+    """Return whether a command has side effects, and therefore accepts --dry-run even without `Command.changes`."""
     return any(command.name in table.get(level, "").split() for table in (_ON_MACHINES, _WRITING))
 
 
@@ -48,7 +48,7 @@ def is_tried(level: str, command: Command, arguments: list[str]) -> bool:
 
 
 def refuse_in_trial(session: ShellSession, level: str, command: Command, arguments: list[str]) -> None:
-    """Raise Failure where a command would act on machines, and nothing is meant to be touched."""
+    """Raise Failure if a command would change real machines during a dry run or with a copy of the CIB."""
     if session.dry_run and (level, command.name) == ("resource", "restart"):
         raise trials.unsupported()
     if command.name not in _ON_MACHINES.get(level, "").split() or _only_looks(level, command.name, arguments):
@@ -56,7 +56,7 @@ def refuse_in_trial(session: ShellSession, level: str, command: Command, argumen
     what = f"'{f'{level} {command.name}'.strip()}'"
     if not session.dry_run:
         refuse_beside_the_node(session.backend, what)
-    elif not command.changes:  # the others say what they would do
+    elif not command.changes:  # commands with `changes` implement their own dry run
         text = f"--dry-run shows changes of the configuration only; {what} acts on machines, and was not carried out"
         raise CommandError(text, rc=exit_codes.UNIMPLEMENTED)
 

@@ -1,4 +1,4 @@
-"""`crm cluster fence-setup`: from what this machine is to devices that were tried out, with fencing switched on."""
+"""`crm cluster fence-setup`: detect a suitable fence agent, test it, configure it and enable fencing."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ from stonith.messages import DeviceAnswer
 
 
 def set_up(session: ShellSession, arguments: list[str]) -> None:
-    """Find an agent, ask for what it needs, try it out, and configure it for the nodes that lack a device."""
+    """Choose a fence agent, prompt for its parameters, test it, and configure it for nodes without a device."""
     session.drop_copy()
     nodes = fenceable_nodes(session.copy.document)
     if not nodes:
@@ -78,7 +78,7 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _without_device(session: ShellSession, nodes: list[str]) -> list[str]:
-    """Return the nodes that no enabled device can switch off. A device without a host list is queried."""
+    """Return the nodes that no enabled device can fence. A device without a host list is queried."""
     fencing = devices_of(session.copy.document, concurrent=True)
 
     def has_device(node: str) -> bool:
@@ -131,7 +131,7 @@ def _metadata(agent: str) -> AgentMetadata:
 
 
 def _complete(session: ShellSession, metadata: AgentMetadata, nodes: list[str], given: Given) -> None:
-    """Ask for what is missing, or say what it is. Raises CommandError."""
+    """Prompt for missing parameters. Raise CommandError if a required one is not supplied."""
     wanted = questions(metadata, nodes, given)
     if not has_person(session):
         missing = [each for each in wanted if each.required]
@@ -153,7 +153,7 @@ def _missing(question: OpenParameter) -> str:
 
 
 def _judge(session: ShellSession, answers: list[DeviceAnswer], nodes: list[str]) -> None:
-    """Tell what came of it. Raises CommandError where a node could not be fenced, unless that is forced."""
+    """Print the test results. Raise CommandError if a node cannot be fenced, unless forced."""
     for answer in answers:
         about = f" about {answer.target}" if answer.target else ""
         session.out(f"{answer.device}{about}: {'' if answer.ok else 'FAILED: '}{answer.text}")
@@ -164,7 +164,7 @@ def _judge(session: ShellSession, answers: list[DeviceAnswer], nodes: list[str])
 
 
 def _configure(session: ShellSession) -> None:
-    """Show it, ask, and write it as one change."""
+    """Show the new configuration, ask for confirmation and commit it."""
     session.out(text_of(session.copy, changed_objects(session.copy), session.style))
     if report_problems(session, since_base=True) and not session.force:
         raise CommandError("nothing was configured: put the errors right, or use -F")

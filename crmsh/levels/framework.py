@@ -1,4 +1,4 @@
-"""What a level and a command are, and the session that commands run in."""
+"""The shell's core types: commands, levels and the session."""
 
 from __future__ import annotations
 
@@ -39,41 +39,42 @@ else:
     working_copy = on_demand("manage.configuration.working_copy")
 
 _LONG_LINES = 10
-"""No screen has fewer lines: shorter answers need no look at it."""
+"""Output with fewer lines fits on any terminal and is never paged."""
 
 
 YES, TRY_OUT, SILENT, WAIT = ("-y", "--yes"), ("--dry-run",), ("--ignore-warnings",), ("-w", "--wait")
 ANSWERS = (*YES, *TRY_OUT, *SILENT, *WAIT)
-"""What may stand behind every command that changes something."""
+"""Options that may follow any command that changes the cluster."""
 
 
 class CommandError(Failure):
-    """A command of the shell that failed: what is wrong and how to put it right. `details` are further lines."""
+    """The failure of a shell command. `details` are additional lines of the message."""
 
     def __init__(self, text: str, details: tuple[str, ...] = (), rc: int = exit_codes.ERROR) -> None:
         super().__init__(rc, text, details)
 
 
 class Quit(Exception):
-    """`quit`: the shell ends."""
+    """Raised by `quit` to end the shell."""
 
 
 class Completion(Struct, frozen=True):
-    """A word that can stand at the end of the line, and what it is."""
+    """A completion candidate and its description."""
 
     text: str
     help: str = ""
     is_begun: bool = False
-    """Whether more of the word has to follow, as behind `ocf:`."""
+    """Whether the text is only a prefix, such as `ocf:`, so that no space is appended."""
 
 
 Run = Callable[["ShellSession", list[str]], None]
 
 
 class Command(Struct, frozen=True):
-    """A command of a level. `arguments` name what completes each argument; the last serves all later ones if `repeat`.
+    """A shell command. Its detailed help is in crmsh/help/commands.
 
-    Source of an argument: a key of `completion.SOURCES`, or literal words separated by `|`.
+    `arguments` gives the completion source of each argument: a key of `completion.SOURCES`, or literal words separated
+    by `|`. With `repeat`, the last source applies to all further arguments.
     """
 
     name: str
@@ -86,16 +87,16 @@ class Command(Struct, frozen=True):
     minimum: int = 0
     maximum: int | None = None
     changes: bool = False
-    """Whether it changes the cluster, so that -w waits for it."""
+    """Whether the command changes the cluster, so that -w waits for the result."""
     example: str = ""
     more: Callable[[], str] | None = None
-    """Makes what its page of help says besides."""
+    """Returns generated text to append to the command's help page."""
     complete: Callable[[ShellSession, list[str], str], list[Completion]] | None = None
-    """Completes an argument from those before it and its beginning; for what `arguments` cannot say."""
+    """Custom completion, given the preceding arguments and the typed prefix. It replaces `arguments`."""
 
 
 class Level(Struct, frozen=True):
-    """A level: its commands, and the names of the levels below it with the modules that hold them."""
+    """A group of shell commands. `below` maps the names of its sublevels to their modules."""
 
     name: str
     summary: str
@@ -103,13 +104,13 @@ class Level(Struct, frozen=True):
     below: dict[str, str] = field(default_factory=dict)
     on_leave: Callable[[ShellSession], None] | None = None
     is_object: Callable[[str], bool] | None = None
-    """True for a word that begins a line which the level takes in whole (configure's objects)."""
+    """Returns whether a word is the keyword of a configuration object, such as `primitive`."""
     enter_line: Callable[[ShellSession, str, list[Word] | None], None] | None = None
-    """Gets such a line or a comment, and its words where they are at hand."""
+    """Handles an object definition or a comment. It also receives the line's words if they are already split."""
 
 
 def level_below(level: Level, name: str) -> Level | None:
-    """The level of that name below this one; its module is imported now."""
+    """Import and return the named sublevel, or return None if there is none."""
     module = level.below.get(name)
     if module is None:
         return None
@@ -119,70 +120,70 @@ def level_below(level: Level, name: str) -> Level | None:
 
 
 def commands(*items: Command) -> dict[str, Command]:
-    """A table by name."""
+    """Index commands by name."""
     return {item.name: item for item in items}
 
 
 class ShellSession(Struct, eq=False):
-    """One run of the shell: the CIB it works on, its options, its output, the working copy of the configuration."""
+    """The state of one shell session: CIB backend, options, output streams and working copy."""
 
     backend: Backend
     force: bool = False
     decline: bool = False
     """-n: answer no to every question."""
     wait: bool = False
-    """-w: after each command that changes something, until the cluster is idle."""
+    """-w: wait until the cluster is idle after each change."""
     agree: bool = False
-    """-y: answer yes to every question; errors refuse all the same."""
+    """-y: answer yes to every question, without forcing the command as -F does."""
     dry_run: bool = False
-    """--dry-run: say what commands would do instead of doing it."""
+    """--dry-run: show what commands would do, without changing anything."""
     silent: bool = False
-    """--ignore-warnings: tell no warnings."""
+    """--ignore-warnings: suppress warnings."""
     debug: bool = False
-    """--debug: show the place in the program of an unexpected error."""
+    """--debug: show the traceback of an unexpected error."""
     echo: bool = False
-    """-R: write each line that is read before what comes of it."""
+    """-R: echo each input line before its output."""
     display: str = ""
-    """plain, color, color-always, uppercase; empty: colour on a terminal."""
+    """The output style: plain, color, color-always or uppercase. Empty selects colour on a terminal."""
     interactive: bool = False
     out_stream: TextIO = field(default_factory=lambda: sys.stdout)
     err_stream: TextIO = field(default_factory=lambda: sys.stderr)
     line_number: int = 0
-    """Of the line in a file or on standard input; 0 otherwise."""
+    """The current line number in a script, or 0 outside scripts."""
     failed: bool = False
     by_line: bool = False
-    """While a line runs that names levels before its command: all that it wants is said, and done when it ends."""
+    """Whether the current line names its own level, as in `configure delete web`. Such a line commits immediately."""
     is_single: bool = False
-    """Whether the command is the only one of this run: what it sets for the session would have no effect."""
+    """Whether the session consists of one command, so that session-only settings would have no effect."""
     preferences: dict[str, str] = field(default_factory=dict)
-    """Options that were set: see `preference`."""
+    """The preferences that were set explicitly. Read them with `preference`."""
     path: list[Level] = field(default_factory=list)
     previous_path: list[Level] = field(default_factory=list)
     ask: Callable[[str], str] | None = None
-    """Asks a person one question; None where nobody can answer."""
+    """Prompts the user and returns the answer. None if the session cannot prompt."""
     history_source: str = ""
-    """What the history level reads at first (-H); empty: this node's own files."""
+    """The initial source of the `history` level (-H). Empty selects this node's own files."""
     history: HistoryBrowser | None = None
-    """What the history level looks at, once it was asked."""
+    """The state of the `history` level, created on first use."""
     template: str = ""
-    """The kept configuration that the `template` level is about."""
+    """The name of the configuration that is selected in the `template` level."""
     status: StatusCopy | None = None
-    """The status that the `cibstatus` level changes; None: that of the CIB."""
+    """The simulated status of the `cibstatus` level, or None to use the CIB's status."""
     lacks_shadow: bool = False
-    """Whether an input was ended because its shadow copy could not be made or used."""
+    """Whether a script was aborted because its shadow CIB could not be created or opened."""
     own_shadows: dict[str, str] = field(default_factory=dict)
-    """Shadow copies that end with the session: their true names by what they are called in it."""
+    """Temporary shadow CIBs, deleted at exit. Maps the names used in the session to the names on disk."""
     dry_runs: dict[str, DryRunBackend] = field(default_factory=dict)
     """With `crm --dry-run`: the changes that earlier commands would have made, by the name of the backend."""
     _copy: WorkingCopy | None = None
     _read_at: float = 0.0
 
     def preference(self, name: str) -> str:
-        """The value of an option of `crmsh.caller.preferences`, or its default."""
+        """Return the value of a preference, or its default."""
         return self.preferences.get(name, PREFERENCES[name].default)
 
     def prefer(self, name: str, value: str) -> None:
-        """Let an option have a value, which is a good one."""
+        """Set a preference for this session. The value must already be validated."""
         self.preferences[name] = value
         if name == "wait":
             self.wait = value == "yes"
@@ -194,21 +195,21 @@ class ShellSession(Struct, eq=False):
 
     @property
     def prompt(self) -> str:
-        """`crm(live/node1)configure# `, a star before the sign where changes are pending."""
+        """The prompt, such as `crm(live/node1)configure# `. A `*` before the `#` indicates pending changes."""
         names = "/".join(level.name for level in self.path[1:])
         pending = "*" if self.has_copy and self.copy.changed else ""
         return f"crm({self.backend.name}/{os.uname().nodename}){names}{pending}# "
 
     @property
     def obscured(self) -> tuple[str, ...]:
-        """Patterns of the names whose values are masked in what is shown."""
+        """Patterns of the parameter names whose values are masked in output."""
         given = self.preference("obscure-pattern")
         return tuple(given.replace("|", " ").split()) if given else PATTERNS
 
-    # --- output: answers on standard output, everything else on standard error
+    # --- output: results go to standard output, messages to standard error
 
     def out(self, text: str) -> None:
-        """An answer; a newline is added where it has none. On a terminal a pager shows a long one."""
+        """Print a command's result, ending with a newline. Long output on a terminal goes through the pager."""
         text = text if text.endswith("\n") or not text else text + "\n"
         if text.count("\n") >= _LONG_LINES and self.out_stream.isatty():
             self.out_stream.flush()
@@ -217,27 +218,27 @@ class ShellSession(Struct, eq=False):
         self.out_stream.write(text)
 
     def out_page(self, text: str) -> None:
-        """A page of help: as `out`, in lines that fit the terminal."""
+        """Print a help page, reflowed to the terminal width."""
         if self.out_stream.isatty():
             text = fitted(text)
         self.out(text)
 
     def say(self, level: str, text: str) -> None:
-        """A message with its level, as `INFO: …`, with the line's number in batch mode."""
+        """Print a message with its level. In a script, errors and warnings include the line number."""
         number = self.line_number if level in ("ERROR", "WARNING") else 0
         write_message(self.err_stream, level, text, number, self.display)
 
     def info(self, text: str) -> None:
-        """Something was done besides the answer."""
+        """Print an INFO message."""
         self.say("INFO", text)
 
     def warning(self, text: str) -> None:
-        """Something may not be meant."""
+        """Print a WARNING message, unless warnings are suppressed."""
         if not self.silent:
             self.say("WARNING", text)
 
     def error(self, text: str, details: tuple[str, ...] | list[str] = ()) -> None:
-        """Something was refused; the session's status will say so."""
+        """Print an ERROR message and mark the session as failed."""
         self.failed = True
         self.say("ERROR", text)
         for line in details:
@@ -245,23 +246,25 @@ class ShellSession(Struct, eq=False):
 
     @property
     def colours(self) -> bool:
-        """Whether answers are coloured."""
+        """Whether standard output is coloured."""
         return has_colours(self.out_stream, self.display)
 
     @property
     def style(self) -> write.Style:
-        """How configuration text is marked."""
+        """The highlighting style for configuration text."""
         return write.style_for(self.display, self.preference("colorscheme").split(",") if self.colours else [])
 
     def take_answers(self, words: list[str]) -> None:
-        """Take in words of `ANSWERS`."""
+        """Apply the trailing options listed in `ANSWERS` to the session."""
         self.agree = self.agree or any(word in YES for word in words)
         self.dry_run = self.dry_run or any(word in TRY_OUT for word in words)
         self.silent = self.silent or any(word in SILENT for word in words)
         self.wait = self.wait or any(word in WAIT for word in words)
 
     def confirm(self, question: str, default: bool = False) -> bool:
-        """Ask for a yes. -F and -y say yes, -n says no; where nobody can answer the answer is `default`."""
+        """Ask a yes/no question. -F and -y answer yes, -n answers no, and a non-interactive session returns
+        `default`.
+        """
         if self.force or self.agree or self.decline:
             return self.force or self.agree
         if not self.interactive or self.ask is None:
@@ -270,7 +273,7 @@ class ShellSession(Struct, eq=False):
             answer = self.ask(f"{question} (y/n) ").strip().lower()
             if answer in ("y", "yes", "n", "no", ""):
                 return answer.startswith("y")
-            # Somebody typed the next command already: that is no answer, and must not drop what was asked about.
+            # The user may have typed the next command ahead. Treating it as "no" could discard changes.
             self.err_stream.write("Please answer y or n; Enter alone means no.\n")
 
     # --- the CIB
@@ -293,25 +296,25 @@ class ShellSession(Struct, eq=False):
         return self._copy is not None
 
     def tell_notices(self) -> None:
-        """Say what the working copy did besides what was asked."""
+        """Print and clear the working copy's notices about side effects of a change."""
         notices = self.copy.notices
         for notice in notices:
             self.info(notice)
         notices.clear()
 
     def renew(self, age_s: float = 0) -> None:
-        """Let the next use read the configuration again, if it was read that long ago and nothing was done to it."""
+        """Discard the working copy if it is unmodified and at least `age_s` old, so that the next use reloads it."""
         if self._copy is not None and monotonic() - self._read_at >= age_s and self._copy.is_untouched:
             self._copy = None
 
     def drop_copy(self) -> None:
-        """Forget the working copy; the next use reads again."""
+        """Discard the working copy. The next use reloads it."""
         self._copy = None
 
     def keep_copy(self, copy: WorkingCopy | None) -> None:
-        """Go on with a working copy that was there before."""
+        """Restore an earlier working copy."""
         self._copy = copy
 
     def read_cib(self) -> Element:
-        """The document as it is now, which nobody changes."""
+        """Return the current CIB. The caller must not modify it."""
         return read_cib(self.backend)

@@ -1,4 +1,4 @@
-"""The history level: what happened when, and why."""
+"""The `history` level: logs, incidents and past transitions."""
 
 from __future__ import annotations
 

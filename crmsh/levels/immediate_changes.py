@@ -1,4 +1,4 @@
-"""Changing the configuration by a command, at once and as one change."""
+"""Helpers for commands that change the configuration immediately and atomically, without `commit`."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ FORCE_WORDS = ("force", "-f", "--force")
 
 
 def tell_edit(session: ShellSession, change: Callable[[WorkingCopy], list[str]], *, with_status: bool = True) -> None:
-    """Change the configuration; the sentences that the change returns are told."""
+    """Apply `change` to the configuration and print the messages that it returns."""
     for sentence in edited(session, change, with_status=with_status):
         session.info(sentence)
 
 
 def edited(session: ShellSession, change: Callable[[WorkingCopy], list[str]], *, with_status: bool = True) -> list[str]:
-    """Change the configuration and return what the change says."""
+    """Apply `change` to the configuration and return its messages."""
     try:
         return edit(session.backend, change, session.force, with_status=with_status)
     except ActionError as error:

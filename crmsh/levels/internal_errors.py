@@ -1,4 +1,4 @@
-"""Errors of this program itself: the session goes on, and what happened is kept for those who can repair it."""
+"""Report unexpected exceptions and save their tracebacks, without ending the session."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from manage.ground.whole_files import write_whole
 
 
 def cache_directory() -> Path:
-    """Where the shell keeps what can be done without, made where it is missing. Raises OSError."""
+    """Return the shell's cache directory, creating it if necessary. Raise OSError on failure."""
     path = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "crm"
     make_directory(path, 0o700)
     return path
 
 
 def tell_unexpected(session: ShellSession, line: str, error: Exception) -> None:
-    """Say in one line what happened and where the details are; with `--debug` show them."""
+    """Report an unexpected exception in one line and save its traceback. With `--debug`, print the traceback."""
     what = " ".join(f"{type(error).__name__}: {error}".split())[:200]
     details = "".join(traceback.format_exception(error))
     if session.debug:
@@ -31,7 +31,7 @@ def tell_unexpected(session: ShellSession, line: str, error: Exception) -> None:
 
 
 def _kept(line: str, details: str) -> str:
-    """Keep the details and say where; the line is among them, so that only this user may read them."""
+    """Save the traceback and return a hint to its location. The file contains the command, so it has mode 0600."""
     try:
         path = cache_directory() / "last-error.txt"
         write_whole(path, f"Pacekeeper {VERSION}\n{line}\n\n{details}".encode(errors="replace"), 0o600)

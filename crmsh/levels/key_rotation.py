@@ -1,4 +1,4 @@
-"""`cluster rotate-key`: another key for the messages between the nodes, or another authority for remote nodes."""
+"""`crm cluster rotate-key`: replace the cluster key, or the certificate authority for remote nodes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from manage.actions.key_rotation import rotate_key
 
 
 def rotate(session: ShellSession, arguments: list[str]) -> None:
-    """Make a new key and let all members use it instead of the old ones."""
+    """Generate a new key and replace the old keys with it on all members."""
     if arguments:
         _rotate_for_machines(session, arguments[0])
         return
@@ -25,7 +25,7 @@ def rotate(session: ShellSession, arguments: list[str]) -> None:
         session.info("a new key would be made, and the old ones dropped, on all members")
         return
     if session.backend.live and here.is_engine():
-        # First: ours go through it.
+        # Rotate Corosync's key first, because our new key is distributed through Corosync.
         Rollout(session.backend.client()).rotate_key()
         session.info("Corosync has a new key")
     try:

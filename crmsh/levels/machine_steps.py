@@ -1,4 +1,4 @@
-"""Steps that change a machine, as a command of the shell tells of them."""
+"""Error handling and waiting shared by `crm cluster adopt` and `crm cluster engine`."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Result = TypeVar("Result")
 
 
 def told(step: Callable[[], Result]) -> Result:
-    """Take a step. Raises CommandError where it fails."""
+    """Run a step and return its result, converting a Failure into a CommandError."""
     try:
         return step()
     except Failure as failure:
@@ -24,14 +24,14 @@ def told(step: Callable[[], Result]) -> Result:
 
 
 def refuse(findings: Iterable[Finding]) -> None:
-    """Raise CommandError where anything speaks against taking a cluster over."""
+    """Raise CommandError if there are any findings that block a migration."""
     lines = tuple(f"  {each.text}: {each.remedy}" for each in findings)
     if lines:
         raise CommandError("this cluster can't be taken over while its services run; nothing was changed", lines)
 
 
 def wait_until_it_answers(session: ShellSession) -> None:
-    """The node was started: let who types the next command find it. Raises BackendError where it does not come up."""
+    """Wait until the newly started controller responds. Raise BackendError on timeout."""
     until = time.monotonic() + _ANSWERS_S_MAX
     while True:
         try:

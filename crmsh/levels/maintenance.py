@@ -1,4 +1,4 @@
-"""The maintenance level: the whole cluster, or one resource."""
+"""The `maintenance` level: maintenance mode for the whole cluster or for one resource."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ def _set(session: ShellSession, arguments: list[str], value: str) -> None:
 
 
 def on(session: ShellSession, arguments: list[str]) -> None:
-    """Keep the cluster from acting."""
+    """Put the cluster or a resource in maintenance mode."""
     _set(session, arguments, "true")
 
 
 def off(session: ShellSession, arguments: list[str]) -> None:
-    """Let the cluster act again."""
+    """Take the cluster or a resource out of maintenance mode."""
     _set(session, arguments, "false")
 
 

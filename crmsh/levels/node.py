@@ -34,7 +34,7 @@ else:
 
 
 def _acting(run: Run) -> Run:
-    """Turn what an action refuses into a command's error."""
+    """Wrap a command so that an ActionError becomes a CommandError."""
 
     def guarded(session: ShellSession, arguments: list[str]) -> None:
         try:
@@ -46,7 +46,7 @@ def _acting(run: Run) -> Run:
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """Nodes and their attributes."""
+    """Print nodes and their attributes."""
     copy = read_copy(session.backend)
     nodes = [node_element(copy, name) for name in arguments or copy.all_node_names()]
     for node in nodes:
@@ -59,7 +59,7 @@ def show(session: ShellSession, arguments: list[str]) -> None:
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
-    """The nodes as XML."""
+    """Print the CIB's nodes section as XML."""
     copy = read_copy(session.backend)
     for section in children(copy.root):
         if section.tag == "nodes":
@@ -67,13 +67,13 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _names(session: ShellSession, words: list[str]) -> tuple[list[str], Lifetime]:
-    """Nodes (all with --all, this one when none is named) and the lifetime."""
+    """Parse the arguments into node names (by default the local node) and a lifetime."""
     lifetime: Lifetime = "forever"
     names: list[str] = []
     for word in words:
         if word == "--all":
             copy = read_copy(session.backend)
-            # What runs in a guest or container goes with its host, and comes back with it.
+            # Omit guest and bundle nodes: their resources stop and start with their host.
             names += dict.fromkeys((*copy.node_names(), *fenceable_nodes(copy.document)))
         elif word == "reboot":
             lifetime = "reboot"
@@ -83,7 +83,7 @@ def _names(session: ShellSession, words: list[str]) -> tuple[list[str], Lifetime
 
 
 def standby(session: ShellSession, arguments: list[str]) -> None:
-    """Let nodes run nothing."""
+    """Put nodes in standby."""
     names, lifetime = _names(session, arguments)
     copy = read_copy(session.backend)
     for name in names:
@@ -105,7 +105,7 @@ def _has_status(copy: WorkingCopy, node: Element) -> bool:
 
 
 def online(session: ShellSession, arguments: list[str]) -> None:
-    """Let nodes run resources again."""
+    """Take nodes out of standby."""
     names, _ = _names(session, arguments)
     for name in names:
         if not end_standby(session.backend, name):
@@ -126,12 +126,12 @@ def _maintenance(session: ShellSession, arguments: list[str], value: str) -> Non
 
 
 def maintenance(session: ShellSession, arguments: list[str]) -> None:
-    """Keep the cluster from acting on a node."""
+    """Put a node in maintenance mode."""
     _maintenance(session, arguments, "on")
 
 
 def ready(session: ShellSession, arguments: list[str]) -> None:
-    """Let the cluster act on a node again."""
+    """Take a node out of maintenance mode."""
     _maintenance(session, arguments, "off")
 
 
@@ -223,11 +223,14 @@ def add(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _check_new(session: ShellSession, names: list[str]) -> None:
-    """A node that has a vote and is not there makes majorities harder to reach, and counts as lost: fencing hits it."""
+    """Reject nodes that have not joined yet, unless forced.
+
+    An absent voter raises the quorum threshold, and is considered lost and fenced.
+    """
     if not session.backend.live:
         return
     members = session.backend.client().state().members
-    voteless = voteless_nodes(session.backend.parsed())  # these are refused whatever is forced
+    voteless = voteless_nodes(session.backend.parsed())  # these are rejected later, even when forced
     absent = ", ".join(name for name in names if name not in members and name not in voteless)
     if not absent:
         return
@@ -242,7 +245,7 @@ def _check_new(session: ShellSession, names: list[str]) -> None:
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
-    """Take a node that is down out of the cluster."""
+    """Remove offline nodes from the CIB."""
     words = [word for word in arguments if word not in ("-f", "--force", "force")]
     for name in words:
         copy, is_forced = read_copy(session.backend), session.force or words != arguments
@@ -254,7 +257,7 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
 
 
 def server(session: ShellSession, arguments: list[str]) -> None:
-    """Host names of nodes."""
+    """Print the host names of nodes."""
     session.out("\n".join(arguments or read_copy(session.backend).node_names()))
 
 
