@@ -56,8 +56,8 @@ def _heed_old_word(session: ShellSession, line: str) -> None:
         return
     if len(words) > 1 and any(words[1] in (c.name, *c.aliases) for c in RESOURCE.commands.values()):
         raise CommandError(
-            f"configure.resource: 'resource {words[1]}' is a command of the level resource: 'cd /' goes to the top, "
-            f"where it works (for a resource that is called '{words[1]}' use 'primitive {words[1]} …')"
+            f"configure.resource: 'resource {words[1]}' is not available inside 'configure': run 'cd /' "
+            f"first (to define a resource named '{words[1]}', use 'primitive {words[1]} AGENT')"
         )
     session.info('"resource" is accepted as "primitive"')
 
@@ -118,13 +118,17 @@ def set_value(session: ShellSession, arguments: list[str]) -> None:
 def erase(session: ShellSession, arguments: list[str]) -> None:
     """Delete all objects except the nodes or, with `nodes`, the nodes."""
     if arguments and arguments[0] != "nodes":
-        raise CommandError("erase: expected nothing or 'nodes'")
+        raise CommandError("erase: expected no argument or 'nodes'")
     session.copy.erase(nodes=bool(arguments))
 
 
 def refresh(session: ShellSession, arguments: list[str]) -> None:
     """Discard the pending changes and reload the configuration."""
-    if session.has_copy and session.copy.changed and not session.confirm("All changes will be dropped. Go on?", True):
+    if (
+        session.has_copy
+        and session.copy.changed
+        and not session.confirm("All pending changes will be discarded. Continue?", True)
+    ):
         return
     session.drop_copy()
 
@@ -140,79 +144,79 @@ def leave(session: ShellSession) -> None:
 
 LEVEL = Level(
     name="configure",
-    summary="the configuration: objects, their checks, commit",
+    summary="view, edit, verify and commit the configuration",
     commands=commands(
-        Command("show", show, "show [xml|json] [ID…|changed|type:T|tag:T|related:R] [and|or …]", "print objects",
+        Command("show", show, "show [xml|json] [ID…|changed|type:T|tag:T|related:R] [and|or …]", "show the configuration",
                 arguments=("shown",), repeat=True, example="show vip"),
         Command("edit", configure_load_save.edit, "edit [xml] [ID…]",
-                "change objects in an editor", arguments=("shown",),
+                "edit the configuration in a text editor", arguments=("shown",),
                 repeat=True,
                 example="edit vip web"),
         Command("filter", configure_load_save.filter_objects, "filter PROGRAM [ID…]",
-                "change objects by a program", minimum=1,
+                "edit the configuration by piping it through a program", minimum=1,
                 arguments=("", "shown"), repeat=True, example="filter 'sed s/10s/20s/' vip"),
-        Command("set", set_value, "set ID.NAME VALUE | set ID.OP[.INTERVAL].NAME VALUE", "change one value",
+        Command("set", set_value, "set ID.NAME VALUE | set ID.OP[.INTERVAL].NAME VALUE", "set one parameter or operation attribute",
                 minimum=2, maximum=2, complete=value_completion.one_value, example="set vip.monitor.timeout 30s"),
-        Command("modgroup", modgroup, "modgroup GROUP {add|remove} RSC [after|before RSC]", "change a group",
+        Command("modgroup", modgroup, "modgroup GROUP {add|remove} RSC [after|before RSC]", "add or remove a group member",
                 arguments=("group", "add|remove", "primitive", "after|before", "primitive"),
                 example="modgroup site add web after vip"),
-        Command("delete", delete, "delete [--force] ID…", "remove objects and adjust what depends on them",
+        Command("delete", delete, "delete [--force] ID…", "delete objects and the references to them",
                 aliases=("rm",), minimum=1, arguments=("id",), repeat=True, example="delete web"),
-        Command("rename", rename, "rename OLD NEW", "change an id everywhere", minimum=2, maximum=2,
+        Command("rename", rename, "rename OLD NEW", "rename an object and update the references to it", minimum=2, maximum=2,
                 arguments=("id",), example="rename web www"),
-        Command("erase", erase, "erase [nodes]", "remove everything but the nodes, or the nodes",
+        Command("erase", erase, "erase [nodes]", "delete the whole configuration, or the nodes",
                 arguments=("nodes",), example="erase nodes"),
-        Command("verify", configure_commit.verify, "verify", "check the working copy", maximum=0),
-        Command("commit", configure_commit.commit, "commit [force]", "write the changes as one", arguments=("force",),
+        Command("verify", configure_commit.verify, "verify", "check the configuration for errors", maximum=0),
+        Command("commit", configure_commit.commit, "commit [force]", "apply all pending changes atomically", arguments=("force",),
                 changes=True,
                 example="commit --dry-run"),
-        Command("undo", configure_undo.undo, "undo", "take back the last change, or the last commit", maximum=0),
-        Command("checkpoints", configure_undo.checkpoints, "checkpoints [NUMBER]", "earlier versions, to go back to",
+        Command("undo", configure_undo.undo, "undo", "undo the last change or the last commit", maximum=0),
+        Command("checkpoints", configure_undo.checkpoints, "checkpoints [NUMBER]", "list earlier configurations, or roll back to one",
                 maximum=1,
                 example="checkpoints 2"),
-        Command("redo", configure_undo.redo, "redo", "make a change again that was taken back", maximum=0),
+        Command("redo", configure_undo.redo, "redo", "redo a change that was undone", maximum=0),
         Command("diff", configure_queries.show_changes, "diff",
-                "the changes that are pending, line by line", maximum=0),
+                "show the pending changes", maximum=0),
         Command("explain", configure_queries.explain, "explain RSC [NODE]",
-                "why a resource would be where the working copy puts it", minimum=1, maximum=2,
+                "explain where a resource would run after a commit", minimum=1, maximum=2,
                 arguments=("resource", "node"), example="explain vip n2"),
-        Command("refresh", refresh, "refresh", "drop the changes and read again", maximum=0),
+        Command("refresh", refresh, "refresh", "discard the pending changes and reload the configuration", maximum=0),
         Command("load", configure_load_save.load, "load [xml] {replace|update|push} {FILE|URL|-}",
-                "take in a file: what it names becomes what it says", minimum=1,
+                "load configuration objects from a file", minimum=1,
                 maximum=3, arguments=("replace|update|push|xml", "file", "file"), example="load update site.crm"),
         Command("import", configure_import.import_files, "import [NODE=]FILE…",
-                "take over the files of keepalived, or cman's cluster.conf: show what they become, then commit",
+                "import a keepalived configuration or cman's cluster.conf",
                 minimum=1, arguments=("file",), repeat=True, changes=True,
                 example="import n1=master.conf n2=backup.conf --dry-run"),
-        Command("save", configure_load_save.save, "save [xml] [ID…] FILE", "write objects to a file", minimum=1,
+        Command("save", configure_load_save.save, "save [xml] [ID…] FILE", "save the configuration to a file", minimum=1,
                 arguments=("shown", "file"), repeat=True, example="save site.crm"),
         Command("schema", schema.schema, "schema [NAME]", "show or set the schema", maximum=1,
                 arguments=("schema",),
                 example="schema pacemaker-3.9"),
-        Command("upgrade", schema.upgrade, "upgrade [force]", "bring the stored configuration to the newest schema",
+        Command("upgrade", schema.upgrade, "upgrade [force]", "upgrade the configuration to the newest schema",
                 maximum=1, arguments=("force",), example="upgrade force"),
         Command("ptest", configure_queries.simulate, "ptest [scores] [utilization] [actions]",
-                "what the cluster would do with the working copy",
+                "show what the cluster would do after a commit",
                 aliases=("simulate", "plan"), arguments=("scores|utilization|actions|nograph",), repeat=True,
                 example="ptest scores"),
         Command("get_property", configure_queries.get_property, "get_property [-t] [NAME…]",
-                "values of cluster properties",
+                "show the values of cluster properties",
                 aliases=("get-property",), arguments=("property",), repeat=True,
                 example="get_property no-quorum-policy"),
         Command("default-timeouts", configure_queries.default_timeouts, "default-timeouts ID…",
-                "set the agents' advised timeouts",
+                "set operation timeouts to the agent's recommended values",
                 minimum=1, arguments=("primitive",), repeat=True, example="default-timeouts db"),
         Command("operations", configure_queries.operations, "operations [ID…]",
-                "timeouts and intervals in force, where they are from, and what the agents advise",
+                "show effective and recommended timeouts and intervals",
                 arguments=("primitive",), repeat=True, example="operations vip"),
         Command("validate-all", agents_by_hand.validate_resource, "validate-all RSC",
-                "let the agent check its parameters here",
+                "validate a resource's parameters with its agent",
                 aliases=("validate_all",), minimum=1, maximum=1, arguments=("primitive",), example="validate-all vip"),
         Command("rsctest", agents_by_hand.try_resources, "rsctest RSC… [NODE…]",
-                "start, watch and stop resources on nodes as a trial",
+                "test whether stopped resources can run on nodes",
                 minimum=1, arguments=("primitive", "primitive"), repeat=True, example="rsctest db n1 n2"),
         Command("graph", configure_queries.graph, "graph dot [FILE [svg|png|…]]",
-                "dependencies for Graphviz, or drawn by it",
+                "draw the resources and constraints with Graphviz",
                 maximum=3, arguments=("dot", "file", "svg|png|pdf|dot"), example="graph dot site.svg svg"),
     ),
     below={

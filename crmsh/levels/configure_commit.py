@@ -61,7 +61,7 @@ def report_problems(session: ShellSession, since_base: bool = False, copy: Worki
     return any(report.severity == "error" for report in found)
 
 
-_PENDING = ": the changes are still pending ('refresh' drops them)"
+_PENDING = ": the changes are still pending ('refresh' discards them)"
 
 
 def commit(session: ShellSession, arguments: list[str]) -> None:
@@ -75,7 +75,7 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     if errors and not force and not session.confirm("Do you still want to commit?"):
         session.copy.note_refusal()
         way = "'crm -F'" if session.by_line else "'commit force'"
-        raise CommandError(f"not committed: put the errors right, or use {way}")
+        raise CommandError(f"not committed: fix the errors, or use {way}")
     if errors and force:
         session.info("commit forced")
         session.failed = failed
@@ -114,7 +114,7 @@ def _lets_go(session: ShellSession, force: bool) -> bool:
     if names and not force and not session.confirm(f"{fate.of_all}. Commit?"):
         copy.note_refusal()
         way = "'crm -F'" if session.by_line else "'commit force'"
-        raise CommandError(f"not committed: {fate.of_all}; stop first what is to go, or use {way}")
+        raise CommandError(f"not committed: {fate.of_all}; stop resources before you remove them, or use {way}")
     if fate.of_those_left:
         session.warning(fate.of_those_left)
     return bool(names)
@@ -128,7 +128,7 @@ def _accepts_plan(session: ShellSession, agreed: bool) -> bool:
     found = consequences(session.copy)
     for line in found.plan:
         session.info(line)
-    return agreed or not found.interruptions or session.confirm("This interrupts what runs. Commit?")
+    return agreed or not found.interruptions or session.confirm("This change interrupts running resources. Commit?")
 
 
 def on_leaving(session: ShellSession) -> None:

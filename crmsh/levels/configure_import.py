@@ -21,7 +21,7 @@ from manage.importing.proposal import Proposal, Source, account_of
 def import_files(session: ShellSession, arguments: list[str]) -> None:
     """Print the converted configuration, ask for confirmation on a terminal, and commit it atomically."""
     if session.has_copy and session.copy.changed:
-        raise CommandError("import is a change of its own, and others are pending: 'commit' or 'refresh' first")
+        raise CommandError("cannot import while changes are pending: run 'commit' or 'refresh' first")
     sources = [_source(word) for word in arguments]
     session.drop_copy()
     try:
@@ -51,7 +51,7 @@ def _preview(session: ShellSession, proposal: Proposal) -> str:
 def _ask_nodes(session: ShellSession, proposal: Proposal) -> None:
     lacking = unmet(proposal.requirements) if session.backend.live else []
     if lacking and not session.force:
-        text = "nothing was imported: the nodes are not ready ('crm -F' imports all the same)"
+        text = "nothing was imported: the nodes are not ready ('crm -F' imports anyway)"
         raise CommandError(text, tuple(f"  {line}" for line in lacking))
     for line in lacking:
         session.warning(line)
@@ -60,7 +60,7 @@ def _ask_nodes(session: ShellSession, proposal: Proposal) -> None:
 def _commit(session: ShellSession, proposal: Proposal) -> None:
     failed = session.failed
     if report_problems(session, since_base=True) and not session.force:
-        raise CommandError("nothing was imported: put the errors right, or use 'crm -F'")
+        raise CommandError("nothing was imported: fix the errors, or use 'crm -F'")
     session.failed = failed
     _ask_nodes(session, proposal)
     if not session.dry_run and (has_person(session) or session.decline) and not session.confirm("Commit this?"):
@@ -69,7 +69,9 @@ def _commit(session: ShellSession, proposal: Proposal) -> None:
     if session.backend.live and not session.dry_run:
         put_files(proposal.files, session.copy.member_names())
     if proposal.files and not session.backend.live:
-        session.warning(f"{session.backend.name} is not the running cluster: the files above were put on no node")
+        session.warning(
+            f"{session.backend.name} is not the live CIB, so the files listed above were not installed on any node"
+        )
     count = len(changed_objects(session.copy))
     write_copy(session, session.force)
     session.info("nothing was imported" if session.dry_run else f"imported: {count} object{'s' * (count != 1)}")

@@ -54,16 +54,16 @@ def _load_text(session: ShellSession, text: str, name: str, method: str) -> None
     entries = parse_text(text, name)
     things = [entry.thing for entry in entries]
     if not things and method != "update":
-        raise CommandError(f"{name} holds no objects; nothing was taken over ('erase' empties the configuration)")
+        raise CommandError(f"{name} contains no objects; nothing was loaded (to empty the configuration, use 'erase')")
     if not things:
-        session.warning(f"{name} holds no objects: nothing was taken over")
+        session.warning(f"{name} contains no objects: nothing was loaded")
         return
     _tell_doubts(session, things)
     try:
         load_objects(session.copy, things, method, [entry.remarks for entry in entries])
     except LanguageError as error:
         number = next((entry.line for entry in entries if entry.thing is error.about), 0)
-        raise CommandError(f"{name}:{number}: {error}; nothing was taken over", tuple(error.pointer())) from error
+        raise CommandError(f"{name}:{number}: {error}; nothing was loaded", tuple(error.pointer())) from error
 
 
 def _tell_doubts(session: ShellSession, things: list[ConfigurationObject]) -> None:
@@ -108,7 +108,7 @@ def edit(session: ShellSession, arguments: list[str]) -> None:
                 session.error(str(error), pointer)
                 if not session.confirm("Edit again?"):
                     kept = keep(text, session.obscured)
-                    raise CommandError(f"the edited text was not taken over; {kept}") from None
+                    raise CommandError(f"the edited text was not applied; {kept}") from None
                 continue
             return
 
@@ -138,9 +138,7 @@ def _take_back(session: ShellSession, arguments: list[str], text: str) -> None:
 def keep_refused(session: ShellSession, arguments: list[str]) -> None:
     """Save the changed objects to a file after a rejected commit, so that they survive the end of the session."""
     if changed := changed_objects(session.copy):
-        session.info(
-            f"what was changed is not lost: {keep(shown(session.copy, changed, obscure=()), session.obscured)}"
-        )
+        session.info(f"your changes are not lost: {keep(shown(session.copy, changed, obscure=()), session.obscured)}")
 
 
 def filter_objects(session: ShellSession, arguments: list[str]) -> None:
@@ -156,6 +154,6 @@ def filter_objects(session: ShellSession, arguments: list[str]) -> None:
         check=False,
     )
     if done.returncode:
-        raise CommandError(f"'{program}' failed with {done.returncode}", tuple(done.stderr.splitlines()))
+        raise CommandError(f"'{program}' failed with exit status {done.returncode}", tuple(done.stderr.splitlines()))
     if done.stdout != before:
         _take_back(session, terms, done.stdout)

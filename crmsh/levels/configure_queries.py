@@ -17,7 +17,7 @@ from manage.ground.errors import did_you_mean
 def show_changes(session: ShellSession, arguments: list[str]) -> None:
     """Print the pending changes as a diff."""
     before, after = to_line(session.copy.base).encode(), session.copy.text.encode()
-    session.out("\n".join(configuration_differences(before, after, ("in force", "working copy"), context=1)))
+    session.out("\n".join(configuration_differences(before, after, ("committed", "working copy"), context=1)))
 
 
 def explain(session: ShellSession, arguments: list[str]) -> None:
@@ -33,7 +33,7 @@ def simulate(session: ShellSession, arguments: list[str]) -> None:
     """Print the actions that the cluster would take if the working copy were committed."""
     unknown = next((word for word in arguments if word not in _PTEST_WORDS and word.strip("v")), "")
     if unknown:
-        raise CommandError(f"ptest: unknown word '{unknown}': expected {', '.join(_PTEST_WORDS)}")
+        raise CommandError(f"ptest: unknown argument '{unknown}': expected {', '.join(_PTEST_WORDS)}")
     copy = session.copy
     data = copy.document if session.status is None else Document.of(session.status.under(copy.cib))
     lines = plan_of(data)

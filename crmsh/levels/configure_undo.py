@@ -21,15 +21,15 @@ def undo(session: ShellSession, arguments: list[str]) -> None:
     elif session.backend.live and not session.copy.changed:
         _take(session, _versions()[1])
     else:
-        raise CommandError("nothing was changed that could be undone")
+        raise CommandError("there is nothing to undo")
 
 
 def redo(session: ShellSession, arguments: list[str]) -> None:
     """Reapply the last change that was undone."""
     line = session.copy.redo()
     if not line:
-        raise CommandError("nothing was undone that could be done again")
-    session.info(f"done again: {line}")
+        raise CommandError("there is nothing to redo")
+    session.info(f"redone: {line}")
 
 
 def checkpoints(session: ShellSession, arguments: list[str]) -> None:
@@ -37,16 +37,14 @@ def checkpoints(session: ShellSession, arguments: list[str]) -> None:
     versions = _versions()
     if arguments:
         if not is_number(arguments[0]) or not 0 < int(arguments[0]) < len(versions):
-            raise CommandError(f"there is no checkpoint '{arguments[0]}': 'checkpoints' lists them by their numbers")
+            raise CommandError(f"there is no checkpoint '{arguments[0]}': run 'checkpoints' to list them")
         _take(session, versions[int(arguments[0])])
         return
     for each in checkpoints_of(versions[:CHECKPOINTS_SHOWN]):
         listed = ", ".join(each.changed[:6]) + (", …" if len(each.changed) > 6 else "")
-        written = f", in force since {each.written}" if each.written else ""
-        session.out(f"{each.number:>3}  version {each.version}{written}; then changed: {listed or 'its head'}")
-    session.info(
-        "'checkpoints NUMBER' makes one the working copy, 'diff' shows what that changes, 'commit' restores it"
-    )
+        written = f", committed {each.written}" if each.written else ""
+        session.out(f"{each.number:>3}  version {each.version}{written}; then changed: {listed or 'the CIB header'}")
+    session.info("run 'checkpoints NUMBER' to load a version, 'diff' to review it, and 'commit' to restore it")
 
 
 def _versions() -> tuple[ArchivedCib, ...]:
@@ -56,5 +54,5 @@ def _versions() -> tuple[ArchivedCib, ...]:
 def _take(session: ShellSession, version: ArchivedCib) -> None:
     take_version(session.copy, version)
     session.info(
-        f"the working copy is that of version {version.version}: 'diff' shows what it changes, 'commit' restores it"
+        f"version {version.version} is now the working copy: run 'diff' to review it and 'commit' to restore it"
     )

@@ -37,4 +37,6 @@ def refuse_file(session: ShellSession) -> None:
     """Raise CommandError if the session uses a CIB file. Commands that change this machine need the live CIB."""
     backend = session.backend
     if not backend.live:
-        raise CommandError(f"this is about the machine, but the commands work on the file {backend.name}")
+        raise CommandError(
+            f"this command acts on the machine itself, so it cannot be used with the CIB file {backend.name}"
+        )

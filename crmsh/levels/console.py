@@ -17,12 +17,12 @@ else:
 
 SHADOW = "shadow:"
 ON_NODE = {
-    "enable": "have the console of this node run, now and after each boot",
-    "disable": "end it",
-    "open": "an address that lets you in",
-    "status": "where it answers",
-    "token": "let a program in, or say which ones are",
-    "certificate": "one of your own for browsers",
+    "enable": "start the console on this node, now and at boot",
+    "disable": "stop and disable the console",
+    "open": "print a one-time login URL",
+    "status": "show the console's URLs",
+    "token": "create, list or revoke API tokens",
+    "certificate": "install your own TLS certificate",
 }
 """Subcommands and their descriptions. Any other first argument is a file name."""
 _TAKES_MORE = ("enable", "token", "certificate")
@@ -34,24 +34,26 @@ def console(session: ShellSession, arguments: list[str]) -> None:
     """Manage this node's console service, or serve a file on the loopback address until Ctrl-C."""
     name, *rest = arguments
     if rest and name not in _TAKES_MORE:
-        raise CommandError(f"'{rest[0]}' is too much: expected one name, or one of {', '.join(_TAKES_MORE)}")
+        raise CommandError(
+            f"unexpected argument '{rest[0]}': only these subcommands take arguments: {', '.join(_TAKES_MORE)}"
+        )
     if name in ON_NODE:
         console_service.carry_out(session, name, rest)
         return
     path = shadow_path(name.removeprefix(SHADOW)) if name.startswith(SHADOW) else Path(name).expanduser()
     if not path.exists():
-        raise CommandError(f"there is no {'shadow copy' if name.startswith(SHADOW) else 'file or report'} {name}")
+        raise CommandError(f"there is no {'shadow CIB' if name.startswith(SHADOW) else 'file or report'} {name}")
     try:
         door = import_module(_DOOR)
     except ModuleNotFoundError as error:
-        details = ("with pip: pip install 'pacekeeper[console]'",)
+        details = ("to install it with pip, run: pip install 'pacekeeper[console]'",)
         raise CommandError(f"the console needs {error.name}, which is not installed", details) from None
 
     def tell(address: str) -> None:
         session.out(address)
         session.out_stream.flush()
 
-    session.info("open this address in a browser on this machine; Ctrl-C ends the console")
+    session.info("open this URL in a browser on this machine; press Ctrl-C to stop the console")
     try:
         door.serve(path, name, tell)
     except KeyboardInterrupt:

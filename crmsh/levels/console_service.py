@@ -43,8 +43,8 @@ _PATH = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+")
 OWN = "console.pem"
 """The certificate's file name in the ha.cf directory, where `console.privileged.certificate` reads it."""
 _CERTIFICATE_USAGE = "console certificate FILE | --remove"
-_EXPECTED = "expected: the private key without a password, the certificate, and those between it and its CA, as PEM"
-_SOON = "the console shows it within a minute"
+_EXPECTED = "expected a PEM file with the unencrypted private key, the certificate and any intermediate certificates"
+_SOON = "the console will use it within a minute"
 
 
 # `crm console token`: tokens for the REST API.
@@ -79,12 +79,14 @@ def token(session: ShellSession, arguments: list[str]) -> None:
 def _make(session: ShellSession, text: str, users: RemoteUsers, user: str, days: int, *, looks_only: bool) -> None:
     if user not in users.names():
         text = f"there is no remote user '{user}'{did_you_mean(user, users.names())}"
-        raise CommandError(text, (f"'crm cluster remote password {user}' makes one",))
+        raise CommandError(text, (f"to create the user, run 'crm cluster remote password {user}'",))
     secret, now = PREFIX + secrets.token_urlsafe(32), int(time.time())
     made = StoredToken(user, now, now + days * _DAY_S, looks_only)
     keep_users(session, with_token(text, hashlib.sha256(secret.encode()).hexdigest(), made))
     session.out(secret)
-    session.info(f"it is shown this once, ends on {_day(made.ends)}, and is sent as 'Authorization: Bearer {PREFIX}…'")
+    session.info(
+        f"this token is shown only once and expires on {_day(made.ends)}; send it as 'Authorization: Bearer {PREFIX}…'"
+    )
     if not looks_only:
         tell_rights(session, user)
 
@@ -92,10 +94,10 @@ def _make(session: ShellSession, text: str, users: RemoteUsers, user: str, days:
 def _show(session: ShellSession, users: RemoteUsers) -> None:
     now = time.time()
     for digest, known in sorted(users.tokens.items(), key=lambda each: (each[1].user, each[1].ends)):
-        rights = "looks only" if known.looks_only else "may do what its user may"
+        rights = "read-only" if known.looks_only else "all permissions of the user"
         ended = known.ends <= now or known.user not in users.names()
-        when = f"{'ended' if ended else 'ends'} {_day(known.ends)}"
-        session.out(f"{digest[:_ID]}  {known.user}: {rights}, made {_day(known.made)}, {when}")
+        when = f"{'expired' if ended else 'expires'} {_day(known.ends)}"
+        session.out(f"{digest[:_ID]}  {known.user}: {rights}, created {_day(known.made)}, {when}")
 
 
 def _named(users: RemoteUsers, name: str) -> str:
@@ -128,9 +130,9 @@ def certificate(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"usage: {_CERTIFICATE_USAGE}")
     if options:
         if not place.exists():
-            raise CommandError("there is none of your own: browsers see that of the cluster")
+            raise CommandError("no custom certificate is installed: the console already uses the generated one")
         place.unlink()
-        session.info(f"the cluster makes its own again: {_SOON}")
+        session.info(f"reverted to the generated certificate: {_SOON}")
         return
     path = Path(names[0]).expanduser()
     try:
@@ -139,11 +141,11 @@ def certificate(session: ShellSession, arguments: list[str]) -> None:
     except OSError as error:
         raise CommandError(f"cannot read {path}: {error.strerror}") from None
     except NotSigned as error:
-        raise CommandError(f"{path} can't be used: {error}", (_EXPECTED,)) from None
+        raise CommandError(f"{path} cannot be used: {error}", (_EXPECTED,)) from None
     write_whole(place, pem, 0o600)
     for warning in found:
         session.warning(warning)
-    session.info(f"{_SOON}; it is on this node only, and renewing it is up to you")
+    session.info(f"the certificate is installed on this node only, and {_SOON}. It is not renewed automatically")
 
 
 # ---
@@ -163,23 +165,23 @@ def enable(session: ShellSession, arguments: list[str]) -> None:
     on_all = options.pop("--all", None) is not None
     for port in ports:
         if not port.isascii() or not port.isdigit() or len(port) > 5 or not 0 < int(port) < 65536:
-            raise CommandError(f"'{port}' is no port: expected 1 to 65535")
+            raise CommandError(f"invalid port '{port}': expected 1 to 65535")
     if len(ports) > 1:
-        raise CommandError(f"'{ports[1]}' is too much; usage: {_USAGE}")
+        raise CommandError(f"unexpected argument '{ports[1]}'; usage: {_USAGE}")
     if "--at" in options and "--behind" not in options:
-        raise CommandError("--at: 'crm console enable --behind ADDRESS' says which proxy has it there")
+        raise CommandError("--at requires --behind ADDRESS, the address of the reverse proxy")
     service_options = _service_options(ports, options)
     check_installed()
     if not Path("/run/systemd/system").is_dir():
-        way = "'pacekeeper console' is the console for as long as it runs"
-        raise CommandError(f"systemd does not run here: {way}")
+        way = "run 'pacekeeper console' to start the console in the foreground"
+        raise CommandError(f"systemd is not running on this node: {way}")
     prepare_console()
     if service_options:
         write_whole(CONSOLE_OPTIONS, f"OPTIONS={service_options}\n".encode(), 0o644)
     run_program(["systemctl", "enable", CONSOLE])
     run_program(["systemctl", "restart", CONSOLE])
     _tell(session, _when_ready())
-    session.info("'crm console open' lets you in as root; 'crm cluster remote password USER' lets in others")
+    session.info("to log in as root, run 'crm console open'; to add a user, run 'crm cluster remote password USER'")
     if on_all:
         enable_others(session, [word for word in arguments if word != "--all"])
 
@@ -195,7 +197,7 @@ def open_(session: ShellSession, arguments: list[str]) -> None:
     first, *others = (f"{address}/enter/{console.word}" for address in console.addresses)
     session.out(first)
     if others:
-        session.info(f"where that name is not known: {others[0]}")
+        session.info(f"if that host name does not resolve, use {others[0]}")
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
@@ -225,13 +227,13 @@ def check_installed() -> None:
     """Raise CommandError if a dependency of the console is not installed."""
     missing = next((name for name in ("starlette", "uvicorn") if find_spec(name) is None), "")
     if missing:
-        details = ("with pip: pip install 'pacekeeper[console]'",)
+        details = ("to install it with pip, run: pip install 'pacekeeper[console]'",)
         raise CommandError(f"the console needs {missing}, which is not installed", details)
 
 
 def _tell(session: ShellSession, console: RunningConsole) -> None:
     session.out("\n".join(console.addresses))
-    session.out(f"SHA-256 of its certificate: {console.fingerprint}")
+    session.out(f"SHA-256 fingerprint of the certificate: {console.fingerprint}")
 
 
 def _when_ready() -> RunningConsole:
@@ -241,7 +243,7 @@ def _when_ready() -> RunningConsole:
             return _ask("status")
         except CommandError:
             if time.monotonic() > deadline:
-                text = f"the console does not start: 'journalctl -u {CONSOLE}' has the reason"
+                text = f"the console did not start: run 'journalctl -u {CONSOLE}' for the reason"
                 raise CommandError(text) from None
         time.sleep(_POLL_S)
 
@@ -256,9 +258,9 @@ def _ask(word: str) -> RunningConsole:
             with asking.makefile("rb") as answer:
                 return msgspec.json.decode(answer.readline(), type=RunningConsole)
         except PermissionError:
-            raise CommandError("only root can ask the console of this node", rc=exit_codes.NO_PERMISSION) from None
+            raise CommandError("only root can query the console service", rc=exit_codes.NO_PERMISSION) from None
         except (OSError, msgspec.DecodeError):
-            text = "no console runs on this node: 'crm console enable' starts it, and prints its address"
+            text = "the console is not running on this node: run 'crm console enable' to start it"
             raise CommandError(text, rc=exit_codes.NOT_RUNNING) from None
 
 
@@ -292,7 +294,7 @@ def enable_others(session: ShellSession, arguments: Sequence[str]) -> None:
         else:
             session.out(ran.out)
     if failed:
-        raise CommandError(f"the console does not run on {', '.join(failed)}; there: crm console enable")
+        raise CommandError(f"the console was not started on {', '.join(failed)}; run 'crm console enable' there")
 
 
 # Argument parsing for the subcommands.
@@ -310,11 +312,11 @@ def _names_and_options(
         if option in valued:
             found[option] = value if equals else next(words, "")
             if not found[option]:
-                raise CommandError(f"{option}: a value has to follow; usage: {usage}")
+                raise CommandError(f"{option} requires a value; usage: {usage}")
         elif word in flags:
             found[word] = ""
         elif word.startswith("-"):
-            raise CommandError(f"'{word}' is not understood; usage: {usage}")
+            raise CommandError(f"unknown option '{word}'; usage: {usage}")
         else:
             names.append(word)
     return names, found

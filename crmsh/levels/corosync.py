@@ -44,7 +44,7 @@ _NO_QUORUM = 2
 """Exit code with which corosync-quorumtool reports a valid status without quorum."""
 _LOG_BYTES_MAX = 4 << 20
 _FILE_S = 60.0
-_NEXT = "this is the file of this node: 'crm corosync push', then 'crm corosync reload', puts it in force"
+_NEXT = "only this node's file was changed: to apply it, run 'crm corosync push', then 'crm corosync reload'"
 
 
 def _on_corosync(run: Run, without: Run | None = None) -> Run:
@@ -57,8 +57,8 @@ def _on_corosync(run: Run, without: Run | None = None) -> Run:
             if without is not None:
                 without(session, arguments)
                 return
-            text = "Corosync is not this cluster's engine: links and nodes stand in ha.cf, and 'crm cluster copy FILE'"
-            raise CommandError(f"{text} gives all nodes the same one")
+            text = "this cluster does not use Corosync: links and nodes are configured in ha.cf"
+            raise CommandError(f"{text} (to distribute that file, run 'crm cluster copy /etc/ha.d/ha.cf')")
         run(session, arguments)
 
     return checked
@@ -73,12 +73,12 @@ def _get_without(session: ShellSession, arguments: list[str]) -> None:
 def _status_without(session: ShellSession, arguments: list[str]) -> None:
     kind = arguments[0] if arguments else "ring"
     if kind not in ("ring", "quorum"):
-        raise CommandError(f"status: '{kind}': expected ring or quorum, as Corosync is not this cluster's engine")
+        raise CommandError(f"status: '{kind}': expected ring or quorum, because this cluster does not use Corosync")
     with redirect_stdout(io.StringIO()) as said:
         code = (corosync_cfgtool if kind == "ring" else corosync_quorumtool).main(["-s"])
     session.out(said.getvalue())
     if code and not (kind == "quorum" and code == _NO_QUORUM):
-        raise CommandError(f"{_STATUS[kind][0]}: not all is well")
+        raise CommandError(f"{_STATUS[kind][0]} reported a problem")
 
 
 def _reload_without(session: ShellSession, arguments: list[str]) -> None:
@@ -101,10 +101,10 @@ def set_value(session: ShellSession, arguments: list[str]) -> None:
     """Set a value in corosync.conf. An empty value removes the setting."""
     path, value, *rest = arguments
     if (top := path.partition(".")[0]) not in _SECTIONS:
-        near = did_you_mean(top, _SECTIONS) or f"; there are {', '.join(_SECTIONS)}"
+        near = did_you_mean(top, _SECTIONS) or f"; valid sections: {', '.join(_SECTIONS)}"
         raise CommandError(f"set: corosync.conf has no section '{top}'{near}")
     if rest and not (value and rest[0].isascii() and rest[0].isdecimal() and len(rest[0]) < 9):
-        raise CommandError(f"set: '{rest[0]}': expected a value, and behind it the number of a section, from 0")
+        raise CommandError(f"set: '{rest[0]}': expected a value followed by a section index, counted from 0")
     index = int(rest[0]) if rest else None
     _change(session, lambda text: with_value(text, path, value, index) if value else without_value(text, path))
 
@@ -117,7 +117,7 @@ def add_node(session: ShellSession, arguments: list[str]) -> None:
     except BadValue as error:
         raise CommandError(f"add-node: '{error.value}': expected {error.expected}") from None
     if not name and node_list.is_address(addresses[0]):
-        raise CommandError(f"add-node: say behind {addresses[0]} what 'uname -n' prints there")
+        raise CommandError(f"add-node: give the node's name (its 'uname -n') after {addresses[0]}")
 
     def added(text: str) -> str:
         nodes = node_list.listed(parse(text))
@@ -135,7 +135,7 @@ def del_node(session: ShellSession, arguments: list[str]) -> None:
         names = [node.name for node in node_list.listed(root)]
         holder = node_list.holder_of(root, word)
         if holder is None and word not in names:
-            raise BadConf(f"no node has the address or name '{word}'; there are {', '.join(names) or 'none'}")
+            raise BadConf(f"no node has the address or name '{word}'; known nodes: {', '.join(names) or 'none'}")
         return node_list.newer(node_list.without_node(text, word if holder is None else holder[0].name))
 
     _change(session, removed)
@@ -149,10 +149,10 @@ def edit(session: ShellSession, arguments: list[str]) -> None:
     programs.edit_file(copy.name, session.preference("editor"))
     try:
         if here.read_text() != before:
-            raise CommandError(f"{here.conf_path()} was changed by somebody else meanwhile")
+            raise CommandError(f"{here.conf_path()} was changed by someone else while you were editing it")
         _take(session, before, ring_files.read_conf(Path(copy.name)))
     except Failure as error:
-        raise CommandError(error.text, (*error.details, f"  what you wrote is in {copy.name}"), error.rc) from None
+        raise CommandError(error.text, (*error.details, f"  your version is saved in {copy.name}"), error.rc) from None
     os.unlink(copy.name)
 
 
@@ -174,9 +174,9 @@ def _take(session: ShellSession, before: str, after: str, told: str = _NEXT) -> 
         parse(after)
     if said := ring_files.objections(encoded(after)):
         if not session.force and said != ring_files.objections(encoded(before)):
-            text = "Corosync would not take the file, so nothing was changed ('crm -F' writes it all the same)"
+            text = "Corosync would reject the file, so nothing was changed ('crm -F' writes it anyway)"
             raise CommandError(text, tuple(f"  {line}" for line in said), exit_codes.CONFIG)
-        session.warning(f"Corosync does not take the file as it is: {'; '.join(said)}")
+        session.warning(f"Corosync will reject this file: {'; '.join(said)}")
     if not session.force:
         _refuse_new_risks(session, before, after)
     if session.dry_run:
@@ -232,13 +232,13 @@ def status(session: ShellSession, arguments: list[str]) -> None:
         (ran,) = run_on([root.get("quorum.device.net.host")], command, _FILE_S, by_ssh=True)
         session.out(ran.out)
         if ran.code:
-            raise CommandError(f"{ran.node}{'' if ran.reached else ' is not reached over ssh'}: {why(ran)}")
+            raise CommandError(f"{ran.node}{'' if ran.reached else ' is unreachable over ssh'}: {why(ran)}")
         return
     name, *options = _STATUS[kind]
     done = here.run_tool(name, options)
     session.out(done.stdout)
     if done.returncode and not (kind == "quorum" and done.returncode == _NO_QUORUM):
-        raise CommandError(f"{name}: {' '.join(done.stderr.split()) or 'not all is well'}")
+        raise CommandError(f"{name}: {' '.join(done.stderr.split()) or 'reported a problem'}")
 
 
 def reload(session: ShellSession, arguments: list[str]) -> None:
@@ -247,7 +247,7 @@ def reload(session: ShellSession, arguments: list[str]) -> None:
         _refuse_harm(session)
     if not session.dry_run:
         here.reload()
-        session.info("Corosync has read its file again on all nodes")
+        session.info("Corosync has reloaded its configuration on all nodes")
 
 
 def _refuse_harm(session: ShellSession) -> None:
@@ -257,8 +257,8 @@ def _refuse_harm(session: ShellSession) -> None:
     if rollout is None:
         return
     if rollout.unlike:
-        text = f"corosync.conf is another one on {', '.join(rollout.unlike)}: 'crm corosync push' comes first"
-        raise CommandError(f"{text} ('crm -F' does it all the same)")
+        text = f"corosync.conf differs on {', '.join(rollout.unlike)}: run 'crm corosync push' first"
+        raise CommandError(f"{text} ('crm -F' reloads anyway)")
     rollout.refuse_other_encryption()
 
 
@@ -266,7 +266,7 @@ def log(session: ShellSession, arguments: list[str]) -> None:
     """Print the end of Corosync's log file."""
     name = here.read_root().get("logging.logfile")
     if not name:
-        raise CommandError("corosync.conf names no logging.logfile: 'journalctl -u corosync' has what it logs")
+        raise CommandError("logging.logfile is not set in corosync.conf: run 'journalctl -u corosync' to see the log")
     try:
         with open(name, "rb") as file:
             begin = file.seek(max(0, os.fstat(file.fileno()).st_size - _LOG_BYTES_MAX))
@@ -298,7 +298,7 @@ def pull(session: ShellSession, arguments: list[str]) -> None:
     if ran.code:
         raise CommandError(f"{ran.node}: {why(ran)}")
     before = here.read_text() if here.conf_path().exists() else ""
-    _take(session, before, ran.out, f"this node has the file of {ran.node} now")
+    _take(session, before, ran.out, f"copied corosync.conf from {ran.node}")
 
 
 def _others(named: list[str], session: ShellSession) -> list[str]:
@@ -343,30 +343,30 @@ several links, a node's addresses have commas between them. 'crm cluster add' an
 
 LEVEL = Level(
     name="corosync",
-    summary="Corosync's configuration, where it is the engine",
+    summary="manage Corosync, if it is the cluster stack",
     commands=commands(
-        Command("show", _on_corosync(show), "show", "this node's corosync.conf", maximum=0),
-        Command("get", _on_corosync(get, _get_without), "get PATH", "all values of a path in the file", minimum=1,
+        Command("show", _on_corosync(show), "show", "show this node's corosync.conf", maximum=0),
+        Command("get", _on_corosync(get, _get_without), "get PATH", "show a setting in corosync.conf", minimum=1,
                 maximum=1, complete=_paths, example="get nodelist.node.ring0_addr"),
-        Command("set", _on_corosync(set_value), "set PATH VALUE [INDEX]", "set a value in the file", minimum=2,
+        Command("set", _on_corosync(set_value), "set PATH VALUE [INDEX]", "change a setting in corosync.conf", minimum=2,
                 maximum=3, complete=_paths, example="set totem.token 5000", more=_about_set),
-        Command("edit", _on_corosync(edit), "edit", "change the file in an editor", maximum=0),
-        Command("add-node", _on_corosync(add_node), "add-node ADDRESS [NAME]", "add a node to the file's list",
+        Command("edit", _on_corosync(edit), "edit", "edit corosync.conf", maximum=0),
+        Command("add-node", _on_corosync(add_node), "add-node ADDRESS [NAME]", "add a node to corosync.conf",
                 aliases=("add_node",), minimum=1, maximum=2, example="add-node 10.0.0.3 n3", more=_about_nodes),
-        Command("del-node", _on_corosync(del_node), "del-node ADDRESS", "take a node out of the file's list",
+        Command("del-node", _on_corosync(del_node), "del-node ADDRESS", "remove a node from corosync.conf",
                 aliases=("del_node",), minimum=1, maximum=1, complete=_addresses, example="del-node 10.0.0.3",
                 more=_about_nodes),
-        Command("diff", _on_corosync(diff), "diff [--checksum] [NODE…]", "say where the file differs from this node's",
+        Command("diff", _on_corosync(diff), "diff [--checksum] [NODE…]", "compare corosync.conf with the other nodes' copies",
                 arguments=("node",), repeat=True, example="diff n2"),
-        Command("push", _on_corosync(push), "push [NODE…]", "give the other nodes this node's file",
+        Command("push", _on_corosync(push), "push [NODE…]", "copy corosync.conf to other nodes",
                 arguments=("node",), repeat=True, example="push n2"),
-        Command("pull", _on_corosync(pull), "pull NODE", "take the file of another node", minimum=1, maximum=1,
+        Command("pull", _on_corosync(pull), "pull NODE", "copy corosync.conf from another node", minimum=1, maximum=1,
                 arguments=("node",), example="pull n1"),
         Command("reload", _on_corosync(reload, _reload_without), "reload",
-                "have Corosync read its file again on all nodes", maximum=0),
+                "reload corosync.conf on all nodes", maximum=0),
         Command("status", _on_corosync(status, _status_without), "status [ring|quorum|qdevice|qnetd]",
-                "links, votes, or the quorum device", maximum=1, arguments=("ring|quorum|qdevice|qnetd",),
+                "show the status of the links, quorum or quorum device", maximum=1, arguments=("ring|quorum|qdevice|qnetd",),
                 example="status quorum"),
-        Command("log", _on_corosync(log), "log", "the end of Corosync's log file", maximum=0),
+        Command("log", _on_corosync(log), "log", "show the end of Corosync's log file", maximum=0),
     ),
 )  # fmt: skip

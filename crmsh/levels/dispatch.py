@@ -51,7 +51,7 @@ def _guarded(session: ShellSession, line: str, run: Callable[[], None]) -> bool:
         session.error(in_words(error))
     except Exception as error:
         if is_about_characters(error):
-            session.error(f"the line can't be used: {NO_TEXT}")
+            session.error(f"invalid input: {NO_TEXT}")
         else:
             internal_errors.tell_unexpected(session, line, error)
     else:
@@ -178,12 +178,12 @@ def _full_name(session: ShellSession, level: Level, name: str) -> str:
         if name not in names and name not in aliases:
             if session.line_number:
                 # A command added in a later release could change the meaning of an abbreviation in a script.
-                raise CommandError(f"{name}: No such command; in a file the whole name is needed: '{found}'")
+                raise CommandError(f"{name}: No such command; scripts must use the full name '{found}'")
             session.info(f'"{name}" is accepted as "{found}"')
         return found
     prefix = f"{level.name}." if level.name else ""
     if way := other_way(prefix + name):
-        raise CommandError(f"{prefix}{name}: there is no such command here: {way}")
+        raise CommandError(f"{prefix}{name}: this command is not supported: {way}")
     known = [*names, *aliases, *EVERYWHERE]
     if level.is_object is not None:
         known += OBJECT_WORDS
@@ -194,9 +194,9 @@ def _full_name(session: ShellSession, level: Level, name: str) -> str:
 def _elsewhere(level: Level, name: str) -> str:
     """Return a hint if the command exists at the top level or in a sublevel, otherwise ""."""
     if name in ROOT.below or name in ROOT.commands:
-        return "; it is at the top: 'cd /' goes there"
+        return "; it is a top-level command: run 'cd /' first"
     found = [below for below in level.below if _has(level_below(level, below), name)]
-    return f"; it is in {', '.join(found[:3])}: '{found[0]} {name}'" if found else ""
+    return f"; it exists in {', '.join(found[:3])}: try '{found[0]} {name}'" if found else ""
 
 
 def _has(level: Level | None, name: str) -> bool:
@@ -232,7 +232,9 @@ def change_level(session: ShellSession, path: str) -> None:
             continue
         below = level_below(target[-1], part)
         if below is None:
-            raise CommandError(f"there is no level '{part}' below here{did_you_mean(part, list(target[-1].below))}")
+            raise CommandError(
+                f"the current level has no sublevel '{part}'{did_you_mean(part, list(target[-1].below))}"
+            )
         target.append(below)
     _move(session, target)
     session.previous_path = before
@@ -257,7 +259,7 @@ def leave_all(session: ShellSession) -> None:
 
 
 OTHER_WAYS = {
-    "cluster.geo_init": "tickets are granted with 'crm site ticket grant TICKET', by a person or by booth",
+    "cluster.geo_init": "grant tickets with 'crm site ticket grant TICKET', or use booth",
 }
 _SAME = {"cluster.geo_join": "cluster.geo_init"}
 

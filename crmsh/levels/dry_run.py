@@ -57,7 +57,7 @@ def refuse_in_trial(session: ShellSession, level: str, command: Command, argumen
     if not session.dry_run:
         refuse_beside_the_node(session.backend, what)
     elif not command.changes:  # commands with `changes` implement their own dry run
-        text = f"--dry-run shows changes of the configuration only; {what} acts on machines, and was not carried out"
+        text = f"--dry-run shows configuration changes only; {what} acts on machines, so it was not run"
         raise CommandError(text, rc=exit_codes.UNIMPLEMENTED)
 
 

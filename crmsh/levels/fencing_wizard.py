@@ -48,7 +48,10 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
             session.out(f"Nodes without a fencing device: {', '.join(lacking) or 'none'}")
         _tell_choices(session, found)
         if not has_person(session):
-            session.out("configure one: crm cluster fence-setup AGENT NAME=VALUE… (NODE:NAME=VALUE for one node)")
+            session.out(
+                "to configure a device, run 'crm cluster fence-setup AGENT NAME=VALUE…' (use "
+                "NODE:NAME=VALUE for per-node values)"
+            )
             return
     agent = arguments[0] if arguments else _choose(session, found)
     metadata = _metadata(agent)
@@ -65,9 +68,11 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
     made = devices(agent, metadata, nodes, given)
     taken = [device.id for device in made if session.copy.find(device.id) is not None]
     if taken and not lacking:
-        raise CommandError(f"{', '.join(taken)} is configured already: 'crm configure edit {taken[0]}' changes it")
+        raise CommandError(
+            f"{', '.join(taken)} is already configured: to change it, run 'crm configure edit {taken[0]}'"
+        )
     made = [replace(device, id=session.copy.free_id(device.id)) for device in made]
-    session.info(f"asking {agent} how the nodes are; nothing is switched")
+    session.info(f"querying the power status of the nodes with {agent}; no node is fenced")
     _judge(session, try_out(made, nodes), nodes)
     try:
         load_objects(session.copy, [parse_line(line) for line in lines(made)], "update")
@@ -108,15 +113,17 @@ def _tell_choices(session: ShellSession, found: list[SuitableAgent]) -> None:
         missing = "" if choice.agent in installed else " (not installed: package fence-agents)"
         session.out(f"{choice.agent}: {choice.why}{missing}")
         if choice.wizard:
-            session.out(f"  better with the times that the cloud advises: crm script run {choice.wizard}")
+            session.out(
+                f"  to use the cloud provider's recommended timeouts, run instead: crm script run {choice.wizard}"
+            )
     if not found:
-        session.out("nothing here tells how this machine could be fenced: 'crm ra list stonith' lists all agents")
+        session.out("no fence device was detected on this machine: run 'crm ra list stonith' to list all agents")
 
 
 def _choose(session: ShellSession, found: list[SuitableAgent]) -> str:
     assert session.ask is not None
     first = found[0].agent if found else ""
-    agent = session.ask(f"Which agent{f' (nothing: {first})' if first else ''}? ").strip() or first
+    agent = session.ask(f"Which agent{f' (default: {first})' if first else ''}? ").strip() or first
     if not agent:
         raise CommandError("nothing was configured: no agent was named")
     return agent
@@ -136,7 +143,7 @@ def _complete(session: ShellSession, metadata: AgentMetadata, nodes: list[str], 
     if not has_person(session):
         missing = [each for each in wanted if each.required]
         if missing:
-            raise CommandError("nothing was configured: something is missing", tuple(map(_missing, missing)))
+            raise CommandError("nothing was configured: required parameters are missing", tuple(map(_missing, missing)))
         return
     for question in wanted:
         assert session.ask is not None
@@ -155,11 +162,11 @@ def _missing(question: OpenParameter) -> str:
 def _judge(session: ShellSession, answers: list[DeviceAnswer], nodes: list[str]) -> None:
     """Print the test results. Raise CommandError if a node cannot be fenced, unless forced."""
     for answer in answers:
-        about = f" about {answer.target}" if answer.target else ""
+        about = f" for {answer.target}" if answer.target else ""
         session.out(f"{answer.device}{about}: {'' if answer.ok else 'FAILED: '}{answer.text}")
     bad = [node for node in nodes if not any(each.ok and each.target == node for each in answers)]
     if bad and not session.force:
-        text = f"nothing was configured: {', '.join(bad)} could not be fenced with this (-F configures it all the same)"
+        text = f"nothing was configured: these settings cannot fence {', '.join(bad)} (-F configures them anyway)"
         raise CommandError(text)
 
 
@@ -167,9 +174,9 @@ def _configure(session: ShellSession) -> None:
     """Show the new configuration, ask for confirmation and commit it."""
     session.out(text_of(session.copy, changed_objects(session.copy), session.style))
     if report_problems(session, since_base=True) and not session.force:
-        raise CommandError("nothing was configured: put the errors right, or use -F")
-    if not session.dry_run and not session.confirm("Configure this, and switch fencing on?", default=True):
+        raise CommandError("nothing was configured: fix the errors, or use -F")
+    if not session.dry_run and not session.confirm("Commit this configuration and enable fencing?", default=True):
         raise CommandError("nothing was configured")
     write_copy(session, session.force)
     if not session.dry_run:
-        session.info("fencing is on; 'crm cluster fence-test' asks the devices from every node")
+        session.info("fencing is enabled; run 'crm cluster fence-test' to test the devices from every node")

@@ -27,7 +27,7 @@ def tell_unexpected(session: ShellSession, line: str, error: Exception) -> None:
     if session.debug:
         session.error(f"unexpected error: {what}", details.splitlines())
         return
-    session.error(f"unexpected error: {what}; this is a fault of crm, not of the line: {_kept(line, details)}")
+    session.error(f"unexpected error: {what}; this is a bug in crm: {_kept(line, details)}")
 
 
 def _kept(line: str, details: str) -> str:

@@ -22,7 +22,7 @@ def rotate(session: ShellSession, arguments: list[str]) -> None:
         _rotate_for_machines(session, arguments[0])
         return
     if session.dry_run:
-        session.info("a new key would be made, and the old ones dropped, on all members")
+        session.info("a new key would replace the old keys on all members")
         return
     if session.backend.live and here.is_engine():
         # Rotate Corosync's key first, because our new key is distributed through Corosync.
@@ -33,21 +33,21 @@ def rotate(session: ShellSession, arguments: list[str]) -> None:
     except ClientError as error:
         raise CommandError(f"rotate-key: {error.text}", error.details, rc=error.rc) from None
     for name in off:
-        text = f"{name} is off and has the old key only: to have it back, enter 'crm cluster add {name}' here"
-        session.warning(f"{text}, and there the line that this prints")
+        text = f"{name} is offline and cannot rejoin with the old key: run 'crm cluster add {name}' on this node"
+        session.warning(f"{text}, then run the printed command on {name}")
     path = NodeDirectories.from_environment().config
     config = read_ha_cf(path / "ha.cf", os.uname().nodename).config
     if config is not None and config.arbiter is not None:
-        text = f"the arbiter {config.arbiter.name} has the old key only, and is of no use until it has the new file"
+        text = f"the arbiter {config.arbiter.name} cannot vote until you copy the new key to it"
         session.warning(f"{text}: scp {path / 'authkeys'} {config.arbiter.name}:/etc/ha.d/")
 
 
 def _rotate_for_machines(session: ShellSession, option: str) -> None:
     if option != "--remote":
-        raise CommandError(f"rotate-key: '{option}' is not known: the only option is --remote")
+        raise CommandError(f"rotate-key: unknown option '{option}': the only option is --remote")
     refuse_here("rotate-key")
     if session.dry_run:
-        session.info("all members and remote nodes would get a new authority, and drop the old one")
+        session.info("a new certificate authority would replace the old one on all members and remote nodes")
         return
     config = NodeDirectories.from_environment().config
     try:
@@ -55,8 +55,10 @@ def _rotate_for_machines(session: ShellSession, option: str) -> None:
     except ClientError as error:
         raise CommandError(f"rotate-key: {error.text}", error.details, rc=error.rc) from None
     for name in left_out.members:
-        text = f"{name} is off and can't connect to remote nodes any more: remove {config / DIRECTORY} there"
-        session.warning(f"{text} before it starts, and it takes the new one")
+        text = f"{name} is offline and can no longer connect to remote nodes: remove {config / DIRECTORY} on it"
+        session.warning(f"{text} before you start it, so that it fetches the new certificate authority")
     for name in left_out.machines:
-        text = f"{name} obeys only the old authority, and can't be connected to again"
-        session.warning(f"{text}: enter 'crm cluster add --remote {name}' here, and there the line that this prints")
+        text = f"{name} trusts only the old certificate authority, so the cluster cannot reconnect to it"
+        session.warning(
+            f"{text}: run 'crm cluster add --remote {name}' on this node, then run the printed command on {name}"
+        )

@@ -27,7 +27,9 @@ def refuse(findings: Iterable[Finding]) -> None:
     """Raise CommandError if there are any findings that block a migration."""
     lines = tuple(f"  {each.text}: {each.remedy}" for each in findings)
     if lines:
-        raise CommandError("this cluster can't be taken over while its services run; nothing was changed", lines)
+        raise CommandError(
+            "this cluster cannot be migrated while its resources are running; nothing was changed", lines
+        )
 
 
 def wait_until_it_answers(session: ShellSession) -> None:

@@ -27,13 +27,13 @@ def off(session: ShellSession, arguments: list[str]) -> None:
 
 LEVEL = Level(
     name="maintenance",
-    summary="maintenance of the cluster or of a resource",
+    summary="control maintenance mode for the cluster or a resource",
     commands=commands(
-        Command("on", on, "on [RSC]", "keep the cluster from acting", maximum=1, arguments=("resource",), changes=True,
+        Command("on", on, "on [RSC]", "enable maintenance mode", maximum=1, arguments=("resource",), changes=True,
                 example="on db"),
-        Command("off", off, "off [RSC]", "let the cluster act again", maximum=1, arguments=("resource",), changes=True,
+        Command("off", off, "off [RSC]", "disable maintenance mode", maximum=1, arguments=("resource",), changes=True,
                 example="off db"),
-        Command("action", act, "action RSC ACTION", "run an action of the agent here, while in maintenance", minimum=2,
+        Command("action", act, "action RSC ACTION", "run an agent action for a resource in maintenance mode", minimum=2,
                 maximum=2, arguments=("primitive", "monitor|start|stop|promote|demote|validate-all"),
                 example="action db monitor"),
     ),

@@ -92,7 +92,9 @@ def standby(session: ShellSession, arguments: list[str]) -> None:
         if lifetime == "reboot" and not session.backend.live:
             node = node_element(copy, name)
             if find_attribute(copy, node, "standby", "reboot") is None and not _has_status(copy, node):
-                session.warning(f"'{name}' has no status in the file: standby until its next boot means nothing there")
+                session.warning(
+                    f"'{name}' has no status in this CIB file, so standby with the lifetime 'reboot' has no effect"
+                )
                 continue
         change_attribute(session.backend, name, "standby", "on", lifetime)
 
@@ -177,8 +179,8 @@ def fence(session: ShellSession, arguments: list[str]) -> None:
     name = arguments[0]
     node_element(read_copy(session.backend), name)
     has_person(session)
-    if not session.confirm(f"Fence node {name}: it will be powered off or reset. Go on?"):
-        raise CommandError(f"'{name}' was not fenced: say yes, or use -F")
+    if not session.confirm(f"Fence node {name}: it will be powered off or reset. Continue?"):
+        raise CommandError(f"'{name}' was not fenced: confirm at the prompt, or use -F")
     try:
         request_fencing(session.backend.client(), name)
     except ClientError as error:
@@ -200,8 +202,10 @@ def clearstate(session: ShellSession, arguments: list[str]) -> None:
     """Declare a node down without fencing it, after a confirmation."""
     name = arguments[0] if arguments else own_name(session.backend)
     has_person(session)
-    if not session.confirm(f"Is node {name} certainly off, with nothing of it running? Data can be lost if it is not."):
-        raise CommandError(f"nothing was done about '{name}': say yes, or use -F")
+    if not session.confirm(
+        f"If node {name} is still running, this can corrupt data. Have you verified that it is powered off?"
+    ):
+        raise CommandError(f"'{name}' was not declared down: confirm at the prompt, or use -F")
     try:
         session.backend.client().confirm_fenced(name)
     except ClientError as error:
@@ -219,7 +223,7 @@ def add(session: ShellSession, arguments: list[str]) -> None:
             add_node(copy, name, str(of_ring.get(name, "")))
 
     edit(session.backend, change, session.force)
-    session.info(f"{', '.join(arguments)}: in the list of nodes, with a vote")
+    session.info(f"{', '.join(arguments)}: added to the node list, with a vote")
 
 
 def _check_new(session: ShellSession, names: list[str]) -> None:
@@ -238,9 +242,9 @@ def _check_new(session: ShellSession, names: list[str]) -> None:
         f"{absent} is not in the cluster yet: start heartbeat there first (same authkeys, all nodes listed); "
         "it joins without a vote, and 'crm node add' then gives it one"
     )
-    risk = "Before that it would count as lost: with fencing on it is fenced at once, and changes may need --force"
+    risk = "If added now, the node is considered lost: it is fenced if fencing is enabled, and changes may need --force"
     if not session.force:
-        raise CommandError(text, (f"{risk} (--force adds it all the same)",))
+        raise CommandError(text, (f"{risk} (--force adds it anyway)",))
     session.warning(f"{text}. {risk}")
 
 
@@ -250,7 +254,9 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
     for name in words:
         copy, is_forced = read_copy(session.backend), session.force or words != arguments
         if name in voteless_nodes(copy.document) and name not in copy.member_names() and not is_forced:
-            raise CommandError(f"node '{name}' is brought by a resource: stop and delete that first, or use --force")
+            raise CommandError(
+                f"node '{name}' is defined by a resource: stop and delete that resource first, or use --force"
+            )
         if node_is_online(copy.cib, name) and not is_forced:
             raise CommandError(f"node '{name}' is online: stop the cluster there first, or use --force")
         remove_node_everywhere(session.backend, name, session.force)
@@ -264,28 +270,28 @@ def server(session: ShellSession, arguments: list[str]) -> None:
 _VALUE = ("node", "set|delete|show", "", "")
 LEVEL = Level(
     name="node",
-    summary="standby, maintenance, attributes, fencing, adding and removing nodes",
+    summary="manage nodes: standby, maintenance, attributes and fencing",
     commands=commands(
-        Command("show", _acting(show), "show [NODE…]", "nodes and their attributes", aliases=("list",),
+        Command("show", _acting(show), "show [NODE…]", "show nodes and their attributes", aliases=("list",),
                 arguments=("node",), repeat=True, example="show n1"),
-        Command("status", _acting(status), "status", "the nodes as XML", example="status"),
-        Command("standby", _acting(standby), "standby [NODE…|--all] [reboot|forever]", "let nodes run nothing",
+        Command("status", _acting(status), "status", "show the nodes as XML", example="status"),
+        Command("standby", _acting(standby), "standby [NODE…|--all] [reboot|forever]", "move all resources off nodes",
                 arguments=("node",), repeat=True, changes=True, example="standby n2"),
-        Command("online", _acting(online), "online [NODE…|--all]", "let nodes run resources again",
+        Command("online", _acting(online), "online [NODE…|--all]", "take nodes out of standby",
                 arguments=("node",), repeat=True, changes=True, example="online n2"),
-        Command("maintenance", _acting(maintenance), "maintenance [NODE]", "keep the cluster from acting on a node",
+        Command("maintenance", _acting(maintenance), "maintenance [NODE]", "put a node in maintenance mode",
                 maximum=1, arguments=("node",), changes=True, example="maintenance n2"),
-        Command("ready", _acting(ready), "ready [NODE]", "end the maintenance of a node", maximum=1,
+        Command("ready", _acting(ready), "ready [NODE]", "take a node out of maintenance mode", maximum=1,
                 arguments=("node",), changes=True, example="ready n2"),
         Command("attribute", _acting(_attribute_command("instance_attributes", "forever")),
-                "attribute NODE {set NAME VALUE|delete NAME|show NAME}", "an attribute of a node", minimum=3,
+                "attribute NODE {set NAME VALUE|delete NAME|show NAME}", "manage a permanent node attribute", minimum=3,
                 maximum=4, complete=value_completion.node_attribute, changes=True, example="attribute n1 set rack 4"),
         Command("utilization", _acting(_attribute_command("utilization", "forever")),
-                "utilization NODE {set NAME VALUE|delete NAME|show NAME}", "the capacity of a node", minimum=3,
+                "utilization NODE {set NAME VALUE|delete NAME|show NAME}", "manage a node's capacity", minimum=3,
                 maximum=4, complete=value_completion.node_utilization, changes=True,
                 example="utilization n1 set memory 4096"),
         Command("status-attr", _acting(_attribute_command("instance_attributes", "reboot")),
-                "status-attr NODE {set NAME VALUE|delete NAME|show NAME}", "an attribute until the next boot",
+                "status-attr NODE {set NAME VALUE|delete NAME|show NAME}", "manage a transient node attribute",
                 minimum=3, maximum=4, arguments=_VALUE, changes=True, example="status-attr n1 show pingd"),
         Command("fence", _acting(fence), "fence NODE", "fence a node now", minimum=1, maximum=1,
                 arguments=("node",), changes=True, example="fence n2"),
@@ -294,9 +300,9 @@ LEVEL = Level(
                 arguments=("node",), changes=True, example="clearstate n2"),
         Command("add", _acting(add), "add NODE…", "give a new node a vote", minimum=1, changes=True,
                 example="add n3"),
-        Command("delete", _acting(delete), "delete [--force] NODE…", "take a node that is down out of the cluster",
+        Command("delete", _acting(delete), "delete [--force] NODE…", "remove offline nodes from the CIB",
                 aliases=("rm",), minimum=1, arguments=("node",), repeat=True, changes=True, example="delete n3"),
-        Command("server", _acting(server), "server [NODE…]", "host names of nodes", arguments=("node",), repeat=True,
+        Command("server", _acting(server), "server [NODE…]", "show the host names of nodes", arguments=("node",), repeat=True,
                 example="server n1"),
     ),
 )  # fmt: skip
