@@ -1,9 +1,9 @@
-"""`cluster remove`: stops nodes and takes them out of the configuration of the cluster, one after the other.
+"""`crm cluster remove`: stop nodes and remove them from the cluster configuration.
 
-A member hears of it through the cluster, and stops itself. Others are reached over ssh.
+A member receives the request through the cluster and stops itself. Other nodes are stopped over ssh.
 
-One at a time, because each vote that goes makes a majority of those that stay easier to reach: of three nodes two may
-go, while both at once would leave the last one without quorum.
+Nodes are removed one at a time, because each removal lowers the quorum threshold. Removing two of three nodes at once
+would leave the last node without quorum.
 """
 
 from __future__ import annotations
@@ -40,21 +40,21 @@ from manage.status.activity import node_is_online, running_on
 
 FORCE = ("-F", "--force")
 _NAMES_FOLLOW = ("-c", "--cluster-node")
-"""How crmsh's scripts say which node is meant."""
+"""crmsh's option for naming the node, accepted for compatibility."""
 _DEVICE = "--qdevice"
 STOP_S_MAX, FILE_S_MAX = 3600.0, 60.0
 _PUT_AWAY = (
     f'rm -rf -- "${{1%/*}}/{DIRECTORY}"; '
     'mv "$1" "$1$2" && ! command -v pacekeeper >/dev/null || pacekeeper take-back >/dev/null'
 )
-"""As `host.joining.node_removal` does it there."""
+"""The shell equivalent of what `host.joining.node_removal` does on the removed node."""
 _PUT_AWAY_COROSYNC = f'for file in {CONF} {KEY}; do [ ! -e "$file" ] || mv "$file" "$file$2"; done; '
 GOODBYE_S_MAX = 60.0
-"""A node that has stopped is seen to be gone long before."""
+"""Generous timeout for a stopped node to disappear from the membership."""
 
 
 def remove(session: ShellSession, arguments: list[str]) -> None:
-    """Take nodes out of the cluster for good."""
+    """Remove nodes from the cluster permanently."""
     cluster_remote_nodes.refuse_here("remove")
     options = [word for word in arguments if word.startswith("-")]
     for option in options:
@@ -84,7 +84,7 @@ def remove(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _empty_remote(session: ShellSession, name: str, force: bool) -> None:
-    """Raises CommandError where something may run on there, and nobody would know."""
+    """Move all resources off a remote node. Raise CommandError if any could be left running unmanaged."""
     if not running_on(session.read_cib(), name):
         return
     if session.backend.live and not session.dry_run:
@@ -95,7 +95,7 @@ def _empty_remote(session: ShellSession, name: str, force: bool) -> None:
 
 
 def _check(session: ShellSession, names: list[str], force: bool) -> None:
-    """Refuse what can't be done, before anything is: unknown nodes, this one, the last one, nodes that are in use."""
+    """Reject unknown nodes, the local node, the last node and nodes that run resources, before changing anything."""
     copy = read_copy(session.backend)
     for name in names:
         try:
@@ -149,7 +149,7 @@ def _remove(session: ShellSession, name: str, force: bool) -> None:
 
 
 def _can_be_told(session: ShellSession, name: str) -> bool:
-    """Whether the node is a member, and all members know how one is dismissed."""
+    """Return whether the node is a member and all members support removal through the cluster."""
     if not session.backend.live or name not in session.backend.client().state().members:
         return False
     try:
@@ -162,7 +162,7 @@ def _can_be_told(session: ShellSession, name: str) -> bool:
 
 
 def _dismiss(session: ShellSession, name: str, force: bool) -> None:
-    """Have a member leave for good. Raises CommandError where it does not."""
+    """Make a member leave permanently. Raise CommandError if it does not leave."""
     empty(session, name, force)
     edit(session.backend, partial(remove_node, name=name), force)
     change_files(session, RemoveNode(name, ends=True))
@@ -170,13 +170,13 @@ def _dismiss(session: ShellSession, name: str, force: bool) -> None:
 
 
 def _forget(session: ShellSession, name: str, ha_cf: str) -> dict[str, str]:
-    """Have all others forget the node; what went wrong, by node."""
+    """Remove the node from ha.cf on all other nodes, and return the errors by node."""
     addresses = _addresses(session, name)
     if session.backend.live:
         try:
             told = session.backend.client().change_files(RemoveNode(name, addresses=addresses))
         except ClientError:
-            pass  # a member of an earlier version can't do that
+            pass  # a member with an earlier version does not support this; edit the files instead
         else:
             return dict.fromkeys(told.off, "is off")
     nodes = list(voters(session.backend.parsed()))
@@ -184,7 +184,10 @@ def _forget(session: ShellSession, name: str, ha_cf: str) -> dict[str, str]:
 
 
 def _addresses(session: ShellSession, name: str) -> tuple[str, ...]:
-    """Of a node that is gone, which the members may never have heard: what its name leads to, and what nobody has."""
+    """Return a removed node's likely addresses: those its name resolves to, and those that no member owns.
+
+    The members may never have received a packet from the node.
+    """
     found = [address for address in addresses_of(name) if not is_loopback(address)]
     if session.backend.live:
         with suppress(ClientError):
@@ -204,7 +207,7 @@ def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
         _accept_unstopped(session, stopped, ha_cf, force)
         return
     _wait_until_gone(session, name, GOODBYE_S_MAX)
-    # Without the file it can't start: it would join again at its next boot.
+    # Move ha.cf aside, or the node would rejoin at its next boot.
     script = _PUT_AWAY_COROSYNC + _PUT_AWAY if on_corosync else _PUT_AWAY
     aside = run_on([name], ["sh", "-c", script, "sh", ha_cf, REMOVED], FILE_S_MAX)[0]
     if aside.code:
@@ -212,7 +215,7 @@ def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
 
 
 def _accept_unstopped(session: ShellSession, stopped: NodeResult, ha_cf: str, force: bool) -> None:
-    """Go on without a node that could not be stopped, if that is wanted and it is not a member. Raises CommandError."""
+    """Raise CommandError for a node that could not be stopped, unless it is offline and the removal is forced."""
     name = stopped.node
     text = f"{name} {'did not stop' if stopped.reached else 'was not reached over ssh'} ({why(stopped)})"
     if node_is_online(session.read_cib(), name):

@@ -1,4 +1,4 @@
-"""The options level: what a person prefers, in this session and in the file that keeps it."""
+"""The `options` level, which shows, sets and saves the user's shell preferences."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from manage.ground.errors import did_you_mean
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """Options that differ from the defaults, all, or one."""
+    """Print one preference, all preferences, or those that differ from their defaults."""
     values = {name: session.preference(name) for name in PREFERENCES}
     if not arguments:
         values = {name: value for name, value in values.items() if value != PREFERENCES[name].default}
@@ -30,7 +30,7 @@ def _named(text: str) -> str:
 
 
 def take(session: ShellSession, name: str, value: str) -> None:
-    """Let an option have a value in this session. Raises CommandError."""
+    """Validate a preference and set it for this session. Raise CommandError if the value is invalid."""
     try:
         session.prefer(name, checked(name, value))
     except ValueError as error:
@@ -45,19 +45,19 @@ def _keep(changes: dict[str, str | None]) -> None:
 
 
 def set_option(session: ShellSession, arguments: list[str]) -> None:
-    """Change an option, in the file too."""
+    """Set a preference and save it in crm.conf."""
     name = _named(arguments[0])
     take(session, name, arguments[1])
     _keep({name: session.preference(name)})
 
 
 def save(session: ShellSession, arguments: list[str]) -> None:
-    """Keep the options of this session."""
+    """Save this session's preferences in crm.conf."""
     _keep({name: session.preferences.get(name) for name in PREFERENCES})
 
 
 def reset(session: ShellSession, arguments: list[str]) -> None:
-    """Back to the defaults; for good where it is the only command."""
+    """Restore the default preferences. As a single command, also remove them from crm.conf."""
     for name, preference in PREFERENCES.items():
         if name in session.preferences:
             session.prefer(name, preference.default)
@@ -70,7 +70,7 @@ def _setter(name: str) -> Callable[[ShellSession, list[str]], None]:
     def run(session: ShellSession, arguments: list[str]) -> None:
         take(session, name, arguments[0])
         if session.is_single:
-            # It would have no effect at all otherwise.
+            # Save the value, because the session ends after this command.
             _keep({name: session.preference(name)})
 
     return run

@@ -1,4 +1,4 @@
-"""The ra level: which agents there are and what they take."""
+"""The `ra` level, which lists, describes and tests resource agents."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ from manage.language.agents import find_agent
 
 
 def classes(session: ShellSession, arguments: list[str]) -> None:
-    """Classes of agents, and providers of ocf."""
+    """List the agent classes and the OCF providers."""
     for name in standards():
         providers = providers_of("ocf") if name == "ocf" else []
         session.out(name + (f" / {' '.join(providers)}" if providers else ""))
 
 
 def list_agents(session: ShellSession, arguments: list[str]) -> None:
-    """Agents of a class."""
+    """List the agents of a class."""
     if arguments[0] not in standards():
         raise CommandError(f"there is no class '{arguments[0]}'{did_you_mean(arguments[0], standards())}")
     session.out("\n".join(agent_types(arguments[0], arguments[1] if len(arguments) > 1 else "")))
 
 
 def info(session: ShellSession, arguments: list[str]) -> None:
-    """Parameters and operations of an agent."""
+    """Print an agent's parameters and operations."""
     try:
         agent = find_agent(arguments[0])
     except ValueError as error:
@@ -37,7 +37,7 @@ def info(session: ShellSession, arguments: list[str]) -> None:
 
 
 def providers(session: ShellSession, arguments: list[str]) -> None:
-    """Providers that have an agent of a type."""
+    """List the OCF providers that supply an agent."""
     session.out(" ".join(name for name in providers_of("ocf") if arguments[0] in agent_types("ocf", name)))
 
 

@@ -1,4 +1,4 @@
-"""The remote level below cluster: who may use the cluster from machines that are no nodes, and over which port."""
+"""The `cluster remote` level: the port, users and certificates for remote administration."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def _read(path: Path) -> bytes:
 
 def _write(path: Path, data: bytes, mode: int = 0o600) -> None:
     try:
-        # Who could change this directory could let anybody in.
+        # Anyone who can write to this directory can add users.
         make_directory(path.parent, 0o755)
         confine(path.parent, 0o755)
     except OSError as error:
@@ -58,7 +58,7 @@ def _set_port(session: ShellSession, port: int) -> None:
 
 
 def enable(session: ShellSession, arguments: list[str]) -> None:
-    """Open the port, with certificates that are made now where there are none."""
+    """Open the remote administration port, creating the certificates if necessary."""
     port = arguments[0] if arguments else str(DEFAULT_PORT)
     if not port.isascii() or not port.isdigit() or not 0 < int(port[:6]) < 65536:
         raise CommandError(f"'{port}' is no port: expected 1 to 65535")
@@ -66,7 +66,7 @@ def enable(session: ShellSession, arguments: list[str]) -> None:
     made = not (directory / SERVER).exists()
     if made:
         ca, key = _read(directory / CA), _read(directory / CA_KEY)
-        if not (ca and key):  # the web console may have made them
+        if not (ca and key):  # the web console may have created them already
             ca, key = make_ca(OWN_CA)
             _write(directory / CA_KEY, key)
             _write(directory / CA, ca, 0o644)
@@ -80,7 +80,7 @@ def enable(session: ShellSession, arguments: list[str]) -> None:
 
 
 def disable(session: ShellSession, arguments: list[str]) -> None:
-    """Close the port and end the connections over it; users and certificates stay."""
+    """Close the port and its connections. Users and certificates are kept."""
     _set_port(session, 0)
 
 
@@ -91,13 +91,13 @@ def _user(name: str) -> str:
 
 
 def keep_users(session: ShellSession, text: str) -> None:
-    """Put another file of users in place."""
+    """Replace this node's users file."""
     _write(_directory() / USERS, text.encode())
     session.info(f"this holds on this node; {_COPY}")
 
 
 def copy(session: ShellSession, arguments: list[str]) -> None:
-    """Give the other nodes the certificates and the users of this one."""
+    """Copy this node's certificates and users to the other nodes."""
     others = [node for node in arguments or known_nodes(session.backend) if not is_here(node)]
     refused = copy_to(session, others)
     if refused:
@@ -105,15 +105,16 @@ def copy(session: ShellSession, arguments: list[str]) -> None:
 
 
 def copy_to(session: ShellSession, others: Sequence[str]) -> list[str]:
-    """As `copy`; returns the nodes that have not taken all of it.
+    """Copy the certificates and users to `others`, and return the nodes where that failed.
 
-    Not over the cluster's own links: with classic authkeys those are signed, but anybody can read along.
+    The files contain private keys and must not travel unencrypted. With classic authkeys, the cluster links are signed
+    but not encrypted.
     """
     directory = _directory()
     if not (directory / CA).exists():
         raise CommandError(f"there is nothing to copy in {directory}: 'cluster remote enable' makes it")
     refused: dict[str, str] = {}
-    # Who may log in comes last: it counts as soon as it is there.
+    # Copy the users file last, because it takes effect immediately.
     for path in (directory / name for name in (CA_KEY, CA, SERVER, SESSIONS, USERS)):
         if path.exists():
             wanted = [node for node in others if node not in refused]
@@ -128,22 +129,22 @@ def copy_to(session: ShellSession, others: Sequence[str]) -> list[str]:
 
 
 def users_text() -> str:
-    """The file of users; empty where there is none. Raises CommandError."""
+    """Return the contents of the users file, or "" if it does not exist. Raise CommandError if it is unreadable."""
     return _read(_directory() / USERS).decode(errors="replace")
 
 
 def tell_rights(session: ShellSession, user: str) -> None:
-    """Who can log in can do everything, unless access lists say otherwise."""
+    """Print a notice if no ACL restricts the user."""
     try:
         document = session.backend.parsed()
     except BackendError:
-        return  # users can be entered while the cluster is stopped
+        return  # users can be added while the cluster is stopped
     if not are_in_force(document, Subject(user)):
         session.info(f"no access list holds for {user}, who may read and change everything")
 
 
 def ask_secret(what: str) -> str:
-    """A value that nobody is to see: asked for twice at a terminal, else a line of standard input."""
+    """Read a secret: prompt twice without echo on a terminal, otherwise read one line of standard input."""
     if not sys.stdin.isatty():
         return sys.stdin.readline().rstrip("\n")
     secret = getpass(f"{what}: ")
@@ -153,7 +154,7 @@ def ask_secret(what: str) -> str:
 
 
 def password(session: ShellSession, arguments: list[str]) -> None:
-    """Let a user log in with a password, which is asked for, or read as one line from standard input."""
+    """Set a user's password, from a prompt or from standard input."""
     user = _user(arguments[0])
     if session.line_number:
         raise CommandError(f"a password can't stand among commands: use 'crm cluster remote password {user}'")
@@ -165,7 +166,7 @@ def password(session: ShellSession, arguments: list[str]) -> None:
 
 
 def certificate(session: ShellSession, arguments: list[str]) -> None:
-    """Make a certificate with which a user can log in, as USER.pem in the current directory."""
+    """Issue a client certificate for a user and write it to USER.pem in the current directory."""
     user, directory = _user(arguments[0]), _directory()
     target = Path(f"{user}.pem")
     if target.exists() and not session.force:
@@ -182,7 +183,7 @@ def certificate(session: ShellSession, arguments: list[str]) -> None:
 
 
 def trust(session: ShellSession, arguments: list[str]) -> None:
-    """Let a user log in with a certificate that somebody else has signed, whose CA stands in ca.pem."""
+    """Allow a user to log in with an existing certificate. Its CA must be in ca.pem."""
     user, path = _user(arguments[0]), Path(arguments[1])
     try:
         known = fingerprint(_read(path))
@@ -193,7 +194,7 @@ def trust(session: ShellSession, arguments: list[str]) -> None:
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
-    """Let users in no more; their connections end within seconds."""
+    """Delete users. Their connections are closed within seconds."""
     text = users_text()
     known = read_users(text).names()
     for name in arguments:
@@ -204,7 +205,7 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
 
 
 def role(session: ShellSession, arguments: list[str]) -> None:
-    """Give a user a ready access list, in place of those that he has."""
+    """Replace a user's ACL roles with a predefined role."""
     user, wanted = _user(arguments[0]), arguments[1]
     if wanted not in (*ROLES, _NO_ROLE):
         expected = f"expected one of {', '.join((*ROLES, _NO_ROLE))}"
@@ -219,7 +220,7 @@ def role(session: ShellSession, arguments: list[str]) -> None:
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """The port, and who may log in how."""
+    """Print the port, and each user's authentication methods."""
     port = session.read_cib().get("remote-tls-port") or "0"
     session.out(f"port: {'closed' if port == '0' else port}")
     users = read_users(users_text())

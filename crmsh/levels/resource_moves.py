@@ -1,4 +1,4 @@
-"""Where resources run, by people's wish: move, ban, clear."""
+"""`crm resource move`, `ban` and `clear`."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from manage.configuration.working_copy import WorkingCopy
 from manage.status.activity import active_nodes
 
 KEEP = "--keep"
-"""Behind move: the constraint is to stay."""
+"""The `move` option that keeps the location constraint after the move."""
 
 
 def _move_words(copy: WorkingCopy, words: list[str]) -> tuple[str, str, bool]:
-    """Node, end of the lifetime, force: in any order behind the resource."""
+    """Parse the arguments after the resource, in any order, into the node, the expiry time and the force flag."""
     node = end = ""
     force = False
     for word in words:
@@ -34,15 +34,15 @@ def _move_words(copy: WorkingCopy, words: list[str]) -> tuple[str, str, bool]:
 
 
 def _is_lifetime(copy: WorkingCopy, word: str) -> bool:
-    """Whether a word is a duration or a date: it looks like one, and no node is called so."""
+    """Return whether a word looks like a duration or date and is not a node name."""
     looks_so = word.startswith("P") or (word[:1].isdigit() and not word.isdigit())
     return looks_so and copy.find_node(word) is None and word not in copy.all_node_names()
 
 
 def move(session: ShellSession, arguments: list[str]) -> None:
-    """Let a resource run elsewhere: on the node named, or away from where it is.
+    """Move a resource to the named node, or away from its current node.
 
-    On a live cluster the constraint that does it goes again once the resource has settled and would stay.
+    On a live cluster, the constraint is removed after the move if the resource would stay in place without it.
     """
     words = [word for word in arguments[1:] if word != KEEP]
     node = left = ""
@@ -65,7 +65,7 @@ def move(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _wait_for_its_start(session: ShellSession, name: str, words: list[str]) -> None:
-    """Who has just configured a resource may want it elsewhere than where it is about to be started."""
+    """Wait for a newly configured resource to start, so that a move or ban without a node knows which node to leave."""
     if not session.backend.live or session.dry_run:
         return
     copy = read_copy(session.backend)
@@ -74,9 +74,9 @@ def _wait_for_its_start(session: ShellSession, name: str, words: list[str]) -> N
 
 
 def _clear_when_settled(session: ShellSession, name: str, node: str, left: str) -> None:
-    """Take back what move made, unless something would run elsewhere without it.
+    """Wait for the move, then remove its constraint unless that would move a resource again.
 
-    Raises CommandError where the resource is not on the node that it was to move to, or still on the one to leave.
+    Raise CommandError if the resource did not reach the target node or did not leave its old node.
     """
     settled = move_and_ban.settle(
         session.backend, name, partial(tell, session), node=node, left=left, force=session.force
@@ -96,7 +96,7 @@ def _clear_when_settled(session: ShellSession, name: str, node: str, left: str) 
 
 
 def ban_resource(session: ShellSession, arguments: list[str]) -> None:
-    """Keep a resource from a node."""
+    """Ban a resource from a node."""
 
     def change(copy: WorkingCopy) -> list[str]:
         node, end, _ = _move_words(copy, arguments[1:])
@@ -107,7 +107,7 @@ def ban_resource(session: ShellSession, arguments: list[str]) -> None:
 
 
 def clear_resource(session: ShellSession, arguments: list[str]) -> None:
-    """Remove what move and ban left."""
+    """Remove the constraints created by `move` and `ban`."""
 
     def change(copy: WorkingCopy) -> list[str]:
         name = find_resource(copy, arguments[0]).get("id", "")

@@ -1,4 +1,4 @@
-"""Single values of resources: parameters, meta attributes, utilization."""
+"""`crm resource param`, `meta` and `utilization`, which set, delete or show one value."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:
 
 
 def _refuse_nonsense(session: ShellSession, copy: WorkingCopy, written: Written) -> None:
-    """A value that the cluster would ignore is refused, or told where it is forced. Raises ActionError."""
+    """Raise ActionError for an invalid value that the cluster would ignore. If forced, only warn."""
     for report in verify(copy.document):
         if report.id == written.pair_id and report.severity == "error" and not session.force:
             raise ActionError(exit_codes.CONFIG, f"'{written.resource}': {report.text}")
@@ -61,7 +61,7 @@ def _refuse_nonsense(session: ShellSession, copy: WorkingCopy, written: Written)
 
 
 def set_sentence(written: Written) -> str:
-    """What crm_resource says after setting a value."""
+    """Return the confirmation that Pacemaker's crm_resource prints after setting a value."""
     inside = f" set={written.set_id}" if written.made else ""
     return f"Set '{written.resource}' option: id={written.pair_id}{inside} name={written.name} value={written.value}"
 

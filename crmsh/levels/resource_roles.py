@@ -1,4 +1,4 @@
-"""What resources are to be: started, stopped, promoted, managed, in maintenance."""
+"""`crm resource` commands that set the target role, the managed state or maintenance mode."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ else:
 
 
 def _may_remove(session: ShellSession, what: str) -> bool:
-    """Whether a meta attribute of a member that contradicts its group's is to go."""
+    """Return whether to remove a member's meta attribute that conflicts with its group's."""
     manages = session.preference("manage-children")
     return manages == "always" or (manages == "ask" and session.confirm(f"{what} contradicts. Remove it?", True))
 
@@ -39,7 +39,7 @@ def _set_meta(session: ShellSession, names: list[str], attribute: str, value: st
 
 
 def start(session: ShellSession, arguments: list[str]) -> None:
-    """Let resources run."""
+    """Set the target role of resources to Started."""
     _set_meta(session, arguments, "target-role", "Started")
     _tell_why_not(session, arguments, "start")
 
@@ -50,13 +50,13 @@ def _tell_why_not(session: ShellSession, names: list[str], verb: str) -> None:
 
 
 def stop(session: ShellSession, arguments: list[str]) -> None:
-    """Let resources be stopped."""
+    """Set the target role of resources to Stopped."""
     _set_meta(session, arguments, "target-role", "Stopped")
     _tell_why_not(session, arguments, "stop")
 
 
 def restart(session: ShellSession, arguments: list[str]) -> None:
-    """Stop resources, wait, start them again as they were."""
+    """Stop resources, wait until they have stopped, and restore their previous target role."""
     restarting.restart(
         session.backend,
         arguments,
@@ -68,7 +68,8 @@ def restart(session: ShellSession, arguments: list[str]) -> None:
     data = session.backend.parsed()
     cib = data.root
     for name in arguments:
-        if not active_nodes(cib, name) and not active_nodes(cib, name.partition(":")[0]):  # numbers are not kept
+        # the status does not record clone instance numbers
+        if not active_nodes(cib, name) and not active_nodes(cib, name.partition(":")[0]):
             reason, *_ = plan.explanation_of(data, name)
             raise CommandError(f"'{name}' does not run after its restart: {reason}")
 
@@ -85,29 +86,29 @@ def _promotion(session: ShellSession, name: str, *, promoted: bool) -> None:
 
 
 def promote(session: ShellSession, arguments: list[str]) -> None:
-    """Let a promotable clone have promoted instances."""
+    """Set the target role of a promotable clone to Promoted."""
     _promotion(session, arguments[0], promoted=True)
 
 
 def demote(session: ShellSession, arguments: list[str]) -> None:
-    """Let a promotable clone have no promoted instance."""
+    """Set the target role of a promotable clone to Unpromoted."""
     _promotion(session, arguments[0], promoted=False)
 
 
 def manage(session: ShellSession, arguments: list[str]) -> None:
-    """Let the cluster act on resources again."""
+    """Set is-managed=true on resources."""
     _set_meta(session, arguments, "is-managed", "true")
     for found in left_alone(session.backend, arguments):
         session.warning(f"'{found.resource}' is managed again, but still left alone: {found.text}")
 
 
 def unmanage(session: ShellSession, arguments: list[str]) -> None:
-    """Keep the cluster from acting on resources."""
+    """Set is-managed=false on resources."""
     _set_meta(session, arguments, "is-managed", "false")
 
 
 def maintenance(session: ShellSession, arguments: list[str]) -> None:
-    """Maintenance of one resource."""
+    """Enable or disable maintenance mode for one resource."""
     word = arguments[1] if len(arguments) > 1 else "on"
     if word not in ("on", "off", "true", "false"):
         raise CommandError(f"maintenance: expected on or off, found '{word}'")

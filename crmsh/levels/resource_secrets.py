@@ -1,4 +1,4 @@
-"""`resource secret`: parameters whose values are kept in files of the nodes, out of the CIB."""
+"""`crm resource secret`: store parameter values in a file on each node instead of in the CIB."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _TAG = "instance_attributes"
 
 
 def secret(session: ShellSession, arguments: list[str]) -> None:
-    """Move a parameter's value out of the CIB or back, set it, show it, compare the nodes' files."""
+    """Run a `secret` subcommand: set, stash, unstash, delete, show or check."""
     resource, verb, name = arguments[:3]
     run = _VERBS.get(verb)
     if run is None or (len(arguments) == 4 and verb != "set"):
@@ -36,7 +36,7 @@ def secret(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _nodes(session: ShellSession) -> list[str]:
-    """Where the value has to be: a file's nodes are those of another cluster."""
+    """Return the nodes that must store the secret. A CIB file may describe another cluster, so use only this node."""
     return known_nodes(session.backend) if session.backend.live else [os.uname().nodename]
 
 
@@ -45,7 +45,7 @@ def _in_cib(session: ShellSession, of: Secret) -> str | None:
 
 
 def _write(session: ShellSession, of: Secret, value: str | None) -> None:
-    """Let the CIB have a value; None: the parameter goes."""
+    """Set the parameter in the CIB, or delete it if `value` is None."""
 
     def change(copy: WorkingCopy) -> None:
         element = find_resource(copy, of.resource)
@@ -58,7 +58,10 @@ def _write(session: ShellSession, of: Secret, value: str | None) -> None:
 
 
 def _reaches_files(session: ShellSession, instead: str) -> bool:
-    """The files are the running cluster's, whatever CIB is worked on. Raises Failure; a dry run says `instead`."""
+    """Return whether the secret files may be changed.
+
+    They always belong to the running cluster, so a dry run only prints `instead`, and a copy of the CIB raises Failure.
+    """
     if session.dry_run:
         session.info(instead)
         return False
@@ -67,7 +70,7 @@ def _reaches_files(session: ShellSession, instead: str) -> bool:
 
 
 def _spread(session: ShellSession, of: Secret, value: str) -> None:
-    """Put the value on all nodes before the CIB says that it is there. One that lacks it makes the command fail."""
+    """Write the secret to all nodes, before the CIB refers to it. The command fails if any node is missed."""
     if not _reaches_files(session, f"the value of '{of.name}' would be written to a file on each node"):
         return
     for failure in of.write(value, _nodes(session)):
@@ -121,7 +124,7 @@ def _delete(session: ShellSession, of: Secret, _: list[str]) -> None:
 
 
 def _end_files(session: ShellSession, of: Secret, value: str | None) -> None:
-    """Let the CIB have a value, or none, in the place of the files. Raises Failure where one of them stays."""
+    """Set or delete the parameter in the CIB, then remove the secret files. Raise Failure if a file remains."""
     removes = _reaches_files(session, f"the file of '{of.name}' would be removed on each node")
     if removes:
         _refuse_unpermitted(of)
@@ -135,7 +138,7 @@ def _end_files(session: ShellSession, of: Secret, value: str | None) -> None:
 
 
 def _refuse_unpermitted(of: Secret) -> None:
-    """Before the configuration is changed: who can't remove the file here can't elsewhere."""
+    """Raise CommandError if the user cannot remove the local secret file. Call this before changing the CIB."""
     try:
         os.stat(of.path)
     except FileNotFoundError:

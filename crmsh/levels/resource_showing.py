@@ -1,4 +1,4 @@
-"""Where resources are, what concerns them, what ran on their behalf."""
+"""Read-only `crm resource` commands: status, location, constraints, operations and scores."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ else:
 
 
 def operations(session: ShellSession, arguments: list[str]) -> None:
-    """What ran on behalf of a resource and still counts."""
+    """Print the operations recorded in a resource's history."""
     data = session.backend.parsed()
     if arguments:
         check_resource(WorkingCopy(data.root), arguments[0])
@@ -31,7 +31,7 @@ def operations(session: ShellSession, arguments: list[str]) -> None:
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
-    """Where resources are."""
+    """Print the status of all resources, or the location of the named ones."""
     if arguments:
         locate(session, arguments)
         return
@@ -41,7 +41,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 
 
 def locate(session: ShellSession, arguments: list[str]) -> None:
-    """Where each resource runs."""
+    """Print the nodes on which each resource is running."""
     data = session.backend.parsed()
     copy = WorkingCopy(data.root)
     for name in arguments:
@@ -53,12 +53,12 @@ def locate(session: ShellSession, arguments: list[str]) -> None:
 
 
 def constraints(session: ShellSession, arguments: list[str]) -> None:
-    """Constraints that concern a resource."""
+    """Print the constraints that refer to a resource."""
     copy = read_copy(session.backend)
     found = [element for element in constraints_of(copy.root) if refers_to(element, arguments[0])]
     session.out(text_of(copy, found, session.style))
 
 
 def scores(session: ShellSession, arguments: list[str]) -> None:
-    """Where each resource may run, in points."""
+    """Print each resource's placement score on each node."""
     session.out("\n".join(plan.scores_of(session.backend.parsed())))

@@ -1,4 +1,4 @@
-"""What goes wrong with resources: failures, forgetting them, and tracing what agents do."""
+"""`crm resource` commands that show and clear failures, and trace agents."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def _cleanup(session: ShellSession, arguments: list[str], refresh: bool) -> None
 
 
 def _tell_under_way(session: ShellSession, resource: str, node: str) -> int:
-    """Say which operations end before anything is forgotten. Returns how long that may take, in milliseconds."""
+    """Print the operations that must finish before the cleanup, and return their longest timeout in milliseconds."""
     data = session.backend.parsed()
     status = read_status(data)
     inside = primitive_names(status.resources, resource) if resource else None
@@ -65,12 +65,12 @@ def _tell_under_way(session: ShellSession, resource: str, node: str) -> int:
 
 
 def cleanup(session: ShellSession, arguments: list[str]) -> None:
-    """Forget failures."""
+    """Clear failed operations and fail counts."""
     _cleanup(session, arguments, refresh=False)
 
 
 def refresh(session: ShellSession, arguments: list[str]) -> None:
-    """Forget the whole history."""
+    """Clear the whole operation history, so that the resources are probed again."""
     _cleanup(session, arguments, refresh=True)
 
 
@@ -90,7 +90,7 @@ def _is_time(word: str) -> bool:
 
 
 def trace(session: ShellSession, arguments: list[str]) -> None:
-    """Let agents write down every step of their operations."""
+    """Enable agent tracing for a resource's operations."""
     name, *words = arguments
     directory = next((word for word in words if word.startswith("/")), "")
     interval = next((word for word in words if _is_time(word)), "")
@@ -105,7 +105,7 @@ def trace(session: ShellSession, arguments: list[str]) -> None:
 
 
 def untrace(session: ShellSession, arguments: list[str]) -> None:
-    """End what trace began."""
+    """Disable agent tracing for a resource's operations."""
     name, *words = arguments
     interval = next((word for word in words if _is_time(word)), "")
     operation = next((word for word in words if word != interval), "")

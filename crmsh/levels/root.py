@@ -1,4 +1,4 @@
-"""The root level."""
+"""The top level of the shell: its commands and its table of sublevels."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ STATUS_OPTIONS = {
     "full": "-ncrft",
     "services": "--include=services",
 }
-"""Words of `status`, and the crm_mon options that they stand for."""
+"""Maps the arguments of `status` to crm_mon options."""
 
 
 LEVEL = Level(

@@ -24,8 +24,8 @@ else:
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
-    """What the cluster is doing, as crm_mon shows it once."""
-    # What should run and does not is what somebody who asks for no more must see.
+    """Print the cluster status, like `crm_mon -1`."""
+    # By default include inactive resources, so that a resource that is down is never hidden.
     options = ["-1"] if arguments else ["-1", "-r"]
     for word in arguments:
         if word.startswith("-"):
@@ -46,7 +46,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 
 
 def tell_leftovers(session: ShellSession) -> None:
-    """Say which constraints of earlier moves and bans still keep resources from running where they could."""
+    """Report the constraints from earlier moves and bans that still restrict placement."""
     if b'"cli-' not in session.backend.read():
         return
     for left in move_constraints.leftovers(editing.read_copy(session.backend)):
@@ -54,16 +54,16 @@ def tell_leftovers(session: ShellSession) -> None:
 
 
 def verify(session: ShellSession, arguments: list[str]) -> None:
-    """Check the configuration that is in force."""
+    """Check the committed configuration."""
     if configure_commit.report_problems(session, copy=editing.read_copy(session.backend)):
         raise CommandError("the configuration has errors")
 
 
 def report(session: ShellSession, arguments: list[str]) -> None:
-    """Collect what tells others what happened."""
+    """Collect logs, configuration and scheduler inputs in a report."""
     report_command.report(session, arguments)
 
 
 def explain(session: ShellSession, arguments: list[str]) -> None:
-    """Why a resource is where it is, or why not on a node."""
+    """Explain a resource's placement, or why it does not run on a given node."""
     session.out("\n".join(plan.explanation_of(session.backend.parsed(), *arguments)))

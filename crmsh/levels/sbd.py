@@ -1,8 +1,8 @@
-"""The sbd level: disks that all nodes share, through which a node is told to reset itself.
+"""The `sbd` level: fencing through messages on shared disks.
 
-The agent fence_sbd writes to a disk and takes the node for fenced after a time, whether or not anybody read it. So what
-keeps data whole is that every node watches every disk that is written to: `status` checks that, and the commands change
-things in an order in which it stays so.
+fence_sbd writes a message to a disk and reports success after a timeout, whether or not the target read it. Fencing is
+therefore safe only if every node watches every disk that the agent writes to. `status` checks this invariant, and the
+other commands order their steps to preserve it.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ from manage.ground.errors import did_you_mean
 from stonith.sbd import SETTINGS, with_settings
 
 DISKS_MAX = 3
-"""More than sbd takes."""
+"""The maximum number of disks that sbd supports."""
 _SERVICE_S_MAX = 60.0
 _AGENT = "fence_sbd"
 _PARTS = {"disk_metadata": "timeouts on the disks", "sysconfig": SETTINGS, "property": "what the cluster does with it"}
@@ -57,7 +57,7 @@ _HELP = {
 
 
 def _engine() -> Engine:
-    """sbd starts and ends with the unit of this name."""
+    """Return the name of the cluster stack. sbd starts and stops with the systemd unit of that name."""
     return kept_engine(NodeDirectories.from_environment().state)
 
 
@@ -73,12 +73,12 @@ def _nodes(session: ShellSession) -> list[str]:
 
 
 def _reader(nodes: list[str]) -> str:
-    """The node that looks at the disks for all: this one where it belongs to the cluster."""
+    """Return the node from which to access the shared disks, preferring the local node."""
     return next(filter(is_here, nodes), nodes[0])
 
 
 def _fencing(copy: WorkingCopy) -> dict[str, list[str]]:
-    """The fencing resources that write to disks, and the disks."""
+    """Return the disks of each fence_sbd resource, keyed by resource id."""
     found = {}
     for element in copy.objects():
         if element.get("class") == "stonith" and element.get("type") == _AGENT:
@@ -87,11 +87,11 @@ def _fencing(copy: WorkingCopy) -> dict[str, list[str]]:
     return found
 
 
-# --- looking
+# --- read-only commands
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
-    """Who watches which disk, what stands on it, and whether fencing through it can be relied on."""
+    """Print the disks that each node watches and their slots, and check that SBD fencing is reliable."""
     nodes = _nodes(session)
     watchers = look(nodes)
     for watcher in watchers:
@@ -113,7 +113,7 @@ def _in_words(timeouts: Mapping[str, int]) -> str:
 
 
 def _tell_doubts(session: ShellSession, watchers: list[SbdDaemon], timeouts: Mapping[str, Mapping[str, int]]) -> bool:
-    """Say what is not as it has to be. Returns whether fencing works, and none is reported that did not happen."""
+    """Report problems with the SBD setup. Return False if fencing would fail or would falsely report success."""
     copy = read_copy(session.backend)
     fencing, safe = _fencing(copy), True
     if not timeouts:
@@ -166,7 +166,7 @@ def _is_stopped(copy: WorkingCopy, name: str) -> bool:
 
 
 def _power_timeout(copy: WorkingCopy, name: str, default: float) -> float:
-    """After how many seconds the agent gives up; 0: not before the cluster does."""
+    """Return the agent's power_timeout in seconds. With 0, only the cluster's timeout applies."""
     given = get_parameter(find_resource(copy, name), "instance_attributes", "power_timeout")
     return seconds(given, f"power_timeout of {name}") if given else default
 
@@ -190,11 +190,11 @@ def _show(session: ShellSession, parts: list[str]) -> None:
             session.out("\n".join(f"{name}={property_value(copy, name)}" for name in _PROPERTIES))
 
 
-# --- changing
+# --- commands that make changes
 
 
 def device(session: ShellSession, arguments: list[str]) -> None:
-    """Use further disks, or some no longer."""
+    """Add or remove SBD disks."""
     verb, *named = arguments
     if verb not in ("add", "remove"):
         raise CommandError(f"device: unknown action '{verb}': expected add or remove")
@@ -244,7 +244,10 @@ def _path(text: str) -> str:
 
 
 def _all_known(session: ShellSession) -> list[SbdDaemon]:
-    """sbd on all nodes. Raises CommandError where one can't be asked: it would be left with other disks."""
+    """Return the state of sbd on all nodes.
+
+    Raise CommandError if a node cannot be queried, because it would miss the change.
+    """
     watchers = look(_nodes(session))
     for watcher in watchers:
         if watcher.problem:
@@ -261,7 +264,7 @@ def _configured(watchers: list[SbdDaemon]) -> list[str]:
 def _arrange(
     session: ShellSession, watchers: list[SbdDaemon], disks: list[str], timeouts: dict[str, int], watchdog: str = ""
 ) -> None:
-    """Let all nodes use these disks with these timeouts from their next start on; what is not given stays."""
+    """Configure the disks and timeouts on all nodes, effective at their next start. Other settings are kept."""
     nodes, before = [watcher.node for watcher in watchers], _configured(watchers)
     _check_disks(nodes, before, disks)
     if not session.force:
@@ -293,12 +296,12 @@ def _arrange(
     session.info(f"sbd uses {', '.join(disks)} from the next start of each node on: {_restart()}")
     session.info("'crm sbd status' says then whether all is well, and what comes next")
     if len(disks) == 1:
-        # Only with Pacemaker does sbd ask whether the cluster is well before it gives up a node without disks.
+        # Only with Pacemaker does sbd check the cluster's health before it resets a node that lost its disks.
         session.warning(f"all nodes reset themselves when {disks[0]} fails: with three disks one may be lost")
 
 
 def _check_disks(nodes: list[str], before: list[str], disks: list[str]) -> None:
-    """Raises CommandError for disks that can't be used, or not instead of the others."""
+    """Raise CommandError if the disks are unusable or would replace all current disks at once."""
     if not 0 < len(disks) <= DISKS_MAX:
         raise CommandError(f"sbd takes one to {DISKS_MAX} disks: 'crm sbd device add DISK' gives it one")
     if before and not set(before) & set(disks):
@@ -310,7 +313,9 @@ def _check_disks(nodes: list[str], before: list[str], disks: list[str]) -> None:
 
 
 def _check_watchdogs(watchers: list[SbdDaemon], wanted: str) -> None:
-    """Raises CommandError where sbd would not start for want of a watchdog, and heartbeat not without it."""
+    """Raise CommandError if a node has no watchdog device. sbd would not start there, nor would heartbeat, which
+    requires sbd.
+    """
     for watcher in watchers:
         path = wanted or watcher.settings.get("SBD_WATCHDOG_DEV") or "/dev/watchdog"
         if path != "/dev/null" and run_on([watcher.node], ["test", "-c", path], _SERVICE_S_MAX)[0].code:
@@ -319,7 +324,7 @@ def _check_watchdogs(watchers: list[SbdDaemon], wanted: str) -> None:
 
 
 def _ask(session: ShellSession, watchers: list[SbdDaemon], fresh: list[str]) -> None:
-    """Raises CommandError where disks must not be written anew."""
+    """Ask before initialising disks. Raise CommandError if they are in use or the user declines."""
     if used := [watcher.node for watcher in watchers if set(watcher.watched) & set(fresh)]:
         text = f"sbd watches {', '.join(fresh)} on {', '.join(used)} and may reset the node when it is written anew"
         raise CommandError(f"{text}: stop all nodes first with 'systemctl stop {_engine()}'")
@@ -330,7 +335,7 @@ def _ask(session: ShellSession, watchers: list[SbdDaemon], fresh: list[str]) -> 
 
 
 def _let_fencing_wait(session: ShellSession, wait: int) -> None:
-    """Have the agents wait for their messages as long as these are on their way."""
+    """Raise the power_timeout of the fence_sbd resources so that it covers msgwait."""
     copy = read_copy(session.backend)
     hasty = [name for name in _fencing(copy) if 0 < _power_timeout(copy, name, POWER_TIMEOUT_S) < patience_for(wait)]
 
@@ -345,13 +350,13 @@ def _let_fencing_wait(session: ShellSession, wait: int) -> None:
 
 
 def _fence_through_fewer(session: ShellSession, disks: list[str]) -> None:
-    """Write no more to disks that nodes will not watch. Raises CommandError where none would be left to write to."""
+    """Restrict the fence_sbd resources to `disks`. Raise CommandError if a resource would have no disk left."""
 
     def change(copy: WorkingCopy) -> None:
         for name, written in _fencing(copy).items():
             kept = [disk for disk in written if disk in disks]
             if not kept:
-                # Nobody may watch the others yet: what is written to them would reset no node.
+                # The nodes may not watch the new disks yet, so a message written there would reset no node.
                 text = f"'crm sbd status' says when it can use {', '.join(disks)}, and how"
                 raise CommandError(f"'{name}' fences through no other disk: {text}")
             copy.set_value(f"{name}.devices", ",".join(kept))
@@ -360,7 +365,7 @@ def _fence_through_fewer(session: ShellSession, disks: list[str]) -> None:
 
 
 def _let_start(session: ShellSession, nodes: list[str], words: list[str]) -> None:
-    """Tell systemd on nodes whether sbd starts with the cluster."""
+    """Run systemctl on the nodes to enable or disable starting sbd with the cluster."""
     for ran in run_on(nodes, ["systemctl", *words], _SERVICE_S_MAX):
         if ran.code:
             session.warning(f"{ran.node}: 'systemctl {' '.join(words)}' failed there: {why(ran)}")
@@ -374,7 +379,7 @@ def _tell_failures(session: ShellSession, problems: dict[str, str], text: str) -
 
 
 def purge(session: ShellSession, arguments: list[str]) -> None:
-    """End fencing through disks."""
+    """Disable SBD fencing on all nodes."""
     nodes, fencing = _nodes(session), list(_fencing(read_copy(session.backend)))
     if session.dry_run:
         session.out(f"{', '.join(fencing) or 'no resource'} would be deleted, and sbd would use no disk")
@@ -382,7 +387,7 @@ def purge(session: ShellSession, arguments: list[str]) -> None:
     has_person(session)
     if not session.confirm("Fence through disks no more, on any node?"):
         raise CommandError("nothing was changed: say yes, or use -y")
-    # First nobody writes to the disks any more, then nobody has to watch them.
+    # Delete the fence devices before the nodes stop watching the disks.
     edit(session.backend, lambda copy: copy.delete(fencing, force=True) if fencing else None, session.force)
     if fencing:
         session.info(f"deleted: {', '.join(fencing)}; without another fencing device a lost node is not recovered from")
@@ -392,7 +397,7 @@ def purge(session: ShellSession, arguments: list[str]) -> None:
     session.info(f"sbd ends with the next stop of each node: {_restart()}")
 
 
-# --- completion and help
+# --- completion
 
 
 def _complete_device(session: ShellSession, before: list[str], text: str) -> list[Completion]:

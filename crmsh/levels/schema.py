@@ -1,4 +1,4 @@
-"""The configure level's commands for the version of the grammar that the configuration claims."""
+"""`crm configure schema` and `upgrade`, which manage the CIB's schema version."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def schema(session: ShellSession, arguments: list[str]) -> None:
 
 
 def upgrade(session: ShellSession, arguments: list[str]) -> None:
-    """Bring the configuration to the newest schema, after telling what is lost."""
+    """Upgrade the configuration to the newest schema, after warning about settings that would change."""
     if arguments not in ([], ["force"]):
         raise CommandError("usage: upgrade [force]")
     if session.has_copy and session.copy.changed:
@@ -43,6 +43,6 @@ def upgrade(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _preview(session: ShellSession) -> tuple[Upgrade, str]:
-    """Return what an upgrade would make of the configuration, and the schema that it claims now."""
+    """Return the result of a trial upgrade, and the current schema name."""
     root = parse_cib(session.backend.read(), "the configuration")
     return upgraded(root), root.get("validate-with", "")

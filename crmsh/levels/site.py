@@ -1,4 +1,4 @@
-"""The site level: tickets of clusters at several sites."""
+"""The `site` level, which manages tickets in multi-site (geo) clusters."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ _QUESTIONS = {
     "revoke": "Resources that need '{}' are given up as their loss-policy says. Revoke it?",
     "delete": "All that this site knows of '{}' is lost. Delete it?",
 }
-"""What a person must answer with yes where nobody says --force."""
+"""The confirmation prompt of each action. --force skips it."""
 
 
 def ticket(session: ShellSession, arguments: list[str]) -> None:
-    """Grant, revoke, change, show or forget a ticket."""
+    """Grant, revoke, suspend, activate, show or delete a ticket."""
     words = [word for word in arguments if word not in FORCE_WORDS]
     if len(words) != 2:
         raise CommandError(f"ticket: expected an action and a ticket, found '{' '.join(words)}'")

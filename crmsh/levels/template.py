@@ -1,4 +1,4 @@
-"""The template level: parameters of wizards that are kept in files, edited and applied."""
+"""The `template` level: save wizard parameters in files, edit them and apply them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from manage.wizards.definition import names
 
 
 def _file(session: ShellSession, arguments: list[str]) -> Path:
-    """The file that is named, else the one in use. Raises CommandError."""
+    """Return the file of the named or currently selected configuration. Raise CommandError if there is none."""
     name = arguments[0] if arguments else session.template
     if not name:
         raise CommandError("name a configuration, or take one with 'load' first")
@@ -34,7 +34,7 @@ def _file(session: ShellSession, arguments: list[str]) -> Path:
 
 
 def new(session: ShellSession, arguments: list[str]) -> None:
-    """Keep the parameters of wizards under a name, and take it."""
+    """Save wizard parameters as a named configuration and select it."""
     name, *words = arguments
     at = words.index("params") if "params" in words else len(words)
     wizards = [find_wizard(word) for word in words[:at]]
@@ -53,12 +53,12 @@ def new(session: ShellSession, arguments: list[str]) -> None:
 
 
 def load(session: ShellSession, arguments: list[str]) -> None:
-    """Take a configuration: the other commands are about it then."""
+    """Select the saved configuration that the other commands use by default."""
     session.template = _file(session, arguments).name
 
 
 def edit(session: ShellSession, arguments: list[str]) -> None:
-    """Fill in the parameters."""
+    """Edit the parameters of a saved configuration and validate them."""
     path = _file(session, arguments)
     edit_file(str(path), session.preference("editor"))
     _objects(session, path)
@@ -70,20 +70,20 @@ def _objects(session: ShellSession, path: Path) -> list[ConfigurationObject]:
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """The configuration that comes of it."""
+    """Print the objects that a saved configuration generates."""
     writer = Writer(session.style, frozenset(), session.obscured, tuple(session.copy.node_names()))
     session.out("\n".join(write(thing, writer) for thing in _objects(session, _file(session, arguments))))
 
 
 def apply(session: ShellSession, arguments: list[str]) -> None:
-    """Take it into the working copy: beside what is there, or in its place."""
+    """Merge the generated objects into the working copy, or replace its contents with them."""
     method = arguments[0] if arguments and arguments[0] in ("replace", "update") else ""
     names = arguments[1:] if method else arguments
     load_objects(session.copy, _objects(session, _file(session, names)), method or "update")
 
 
 def list_names(session: ShellSession, arguments: list[str]) -> None:
-    """The wizards, and what is kept."""
+    """List the wizards and the saved configurations."""
     if arguments:
         session.out("\n".join(names()))
         return
@@ -91,14 +91,14 @@ def list_names(session: ShellSession, arguments: list[str]) -> None:
 
 
 def delete(session: ShellSession, arguments: list[str]) -> None:
-    """Remove what is kept under a name."""
+    """Delete a saved configuration."""
     _file(session, arguments[:1]).unlink()
     if session.template == arguments[0]:
         session.template = ""
 
 
 def leave(session: ShellSession) -> None:
-    """Outside of the configure level nothing else writes what was applied."""
+    """Commit on leaving the level, unless it was entered from `configure`, which commits later."""
     if configure.LEVEL not in session.path:
         configure.leave(session)
 

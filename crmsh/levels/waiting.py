@@ -1,4 +1,4 @@
-"""What the cluster does on account of a command, and what comes of it: told, or waited for."""
+"""Wait for the cluster to respond to a command, and report its progress and outcome."""
 
 from __future__ import annotations
 
@@ -16,22 +16,22 @@ from manage.actions.waiting import WAIT_LIMIT_MS, OperationFailed, plans_of
 from manage.ground.failure import Failure
 
 TOLD_BYTES_MAX = 500_000
-"""For a larger cluster deciding takes longer than a person wants to wait for a remark."""
+"""The largest CIB for which the outcome is reported without -w. The scheduler run would take too long above it."""
 GLANCE_MS = 2000
-"""So long a person waits to hear what came of a command, without having asked to wait."""
+"""How long a command on a terminal waits for the outcome without -w."""
 
 
 @contextmanager
 def followed(session: ShellSession, *, acts: bool) -> Iterator[None]:
-    """Around a command that changes something. With -w the cluster is waited for; a person is told in any case.
+    """Report the cluster's response to the enclosed command: fully with -w, briefly on a terminal.
 
-    `acts`: it is an order to the cluster, which has failed where something fails on its account (CommandError). A
-    change of the configuration has been made whatever comes of it.
+    If `acts` is set, the command requests an action, and a failure while waiting raises CommandError. Otherwise it is a
+    configuration change, which has succeeded regardless of its effects.
     """
     is_seen = acts and (session.interactive or session.err_stream.isatty())
     before = None
     if session.backend.live and (session.wait or is_seen):
-        with suppress(Failure):  # the command will say so itself
+        with suppress(Failure):  # the command itself will report the error
             before = Before.now(session.backend)
     yield
     if session.wait and session.backend.live:
@@ -39,7 +39,7 @@ def followed(session: ShellSession, *, acts: bool) -> Iterator[None]:
         if before is not None and _tell_outcome(session, before) and acts:
             raise CommandError("it did not go as foretold")
     elif before is not None and len(before.data) <= TOLD_BYTES_MAX:
-        with suppress(Failure, CibError):  # what was asked for is done; this was to be a remark
+        with suppress(Failure, CibError):  # the command has succeeded, and this report is optional
             _glance(session, before)
 
 
@@ -57,7 +57,7 @@ def _glance(session: ShellSession, before: Before) -> None:
 
 
 def _tell_outcome(session: ShellSession, before: Before) -> bool:
-    """Whether something has failed."""
+    """Print what has happened since `before`, and return whether anything failed."""
     came = outcome(session.backend, before)
     for sentence in (*came.mishaps, *came.unserved):
         session.warning(sentence)
@@ -67,16 +67,16 @@ def _tell_outcome(session: ShellSession, before: Before) -> bool:
 
 
 def _tell_progress(session: ShellSession, told: Told) -> None:
-    """Failures are told with the outcome."""
+    """Print a progress event. Failures are skipped, because they are reported with the outcome."""
     if not isinstance(told, OperationFailed):
         session.info(told.text)
 
 
 def wait_until_idle(session: ShellSession, limit_ms: int = WAIT_LIMIT_MS) -> None:
-    """Return when the cluster is idle; failures since then are told. Raises ActionError when that takes too long."""
+    """Wait until the cluster is idle, printing progress and failures. Raise ActionError on timeout."""
     waiting.wait_until_idle(session.backend, partial(tell, session), limit_ms)
 
 
 def tell(session: ShellSession, told: Told) -> None:
-    """Say what goes on while the library is at work."""
+    """Print a progress event from the library, as a warning if an operation failed."""
     (session.warning if isinstance(told, OperationFailed) else session.info)(told.text)

@@ -1,4 +1,4 @@
-"""The script level: wizards that ask for parameters and make a checked configuration."""
+"""The `script` level: wizards that generate a verified configuration from a few parameters."""
 
 from __future__ import annotations
 
@@ -23,27 +23,27 @@ from manage.wizards.finding import with_found
 from manage.wizards.placing import place
 
 _LONGEST_DIALOG = 5
-"""Answers to one question that are looked at before the wizard gives up."""
+"""The maximum number of attempts to answer one prompt."""
 
 
 def list_wizards(session: ShellSession, arguments: list[str]) -> None:
-    """All wizards, or only their names."""
+    """List the wizards, with or without their summaries."""
     if arguments not in ([], ["all"], ["names"]):
         raise CommandError(f"list: expected nothing, 'all' or 'names', not '{arguments[0]}'")
     session.out("\n".join(names()) if arguments == ["names"] else list_text())
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """What a wizard is for, what it asks for, and how nodes are prepared."""
+    """Print a wizard's purpose, parameters and node preparation steps."""
     name, *words = arguments
-    if len(words) == 1 and "=" not in words[0]:  # crmsh's `all`: nothing is left out anyway
+    if len(words) == 1 and "=" not in words[0]:  # accept crmsh's `all`; everything is always shown
         words = []
     with refused(name):
         session.out(page_text(find_wizard(name), named_values(words)))
 
 
 def find_wizard(name: str) -> Wizard:
-    """The wizard of that name. Raises CommandError."""
+    """Return the named wizard. Raise CommandError if it does not exist."""
     try:
         return load(name)
     except UnknownWizard as error:
@@ -51,7 +51,7 @@ def find_wizard(name: str) -> Wizard:
 
 
 def prepare(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> str:
-    """Put what the wizard makes into a new working copy; returns its text. Raises CommandError, LanguageError."""
+    """Add the wizard's objects to a fresh working copy and return their text. Raise CommandError or LanguageError."""
     session.drop_copy()
     with refused(wizard.name):
         filled = fill(wizard, with_found(wizard.name, given), session.copy.node_names())
@@ -63,7 +63,7 @@ def prepare(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> str
 
 @contextmanager
 def refused(name: str) -> Iterator[None]:
-    """Tell what is wrong with the parameters of a wizard, or of what is kept under a name, as a failed command."""
+    """Convert a WizardError about invalid parameters into a CommandError."""
     try:
         yield
     except WizardError as error:
@@ -74,7 +74,7 @@ def refused(name: str) -> Iterator[None]:
 
 
 def verify(session: ShellSession, arguments: list[str]) -> None:
-    """Show what would be configured, what is wrong with it, and what the cluster would do."""
+    """Print the configuration that a wizard would generate, its errors and its effect on the cluster."""
     wizard = find_wizard(arguments[0])
     try:
         session.out(prepare(session, wizard, named_values(arguments[1:])))
@@ -87,12 +87,12 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _effects(session: ShellSession) -> str:
-    """What the cluster would do, as comments: the whole answer is text that can be loaded."""
+    """Return the planned actions as comments, so that the whole output can be loaded as a configuration."""
     return "\n".join(f"# {line}" for line in effects(to_line(session.copy.base).encode(), session.copy.text.encode()))
 
 
 def run(session: ShellSession, arguments: list[str]) -> None:
-    """Configure what the wizard makes, as one change."""
+    """Run a wizard and commit its configuration atomically."""
     force = session.force or "force" in arguments
     name, *words = [word for word in arguments if word != "force"] or [""]
     wizard = find_wizard(name)
@@ -121,7 +121,7 @@ def _made(session: ShellSession) -> str:
 
 
 def _ask_for_missing(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> dict[str, str]:
-    """Ask a person, where there is one, for each parameter that must be given and was not, and for usual parts."""
+    """On a terminal, prompt for missing required parameters and for recommended optional components."""
     missing = [s for s in slots(wizard) if s.required and is_wanted(s, given) and not given.get(s.name)]
     if not missing or not has_person(session):
         return given
@@ -153,7 +153,7 @@ def _answer(session: ShellSession, slot: NamedParameter, *, may_be_empty: bool =
 
 
 def answer_json(session: ShellSession, arguments: list[str]) -> None:
-    """For programs: a command and its answer as JSON, one value a line."""
+    """Run a wizard command given as JSON, and print one JSON value per line."""
     try:
         for value in _values(session, _request(arguments[0])):
             session.out(json.dumps(value, sort_keys=True))
@@ -203,7 +203,7 @@ def _text(value: str | int) -> str:
 
 
 def complete_parameters(session: ShellSession, before: list[str], text: str) -> list[Completion]:
-    """A wizard's name, then its parameters that were not given yet, then the values of one."""
+    """Complete a wizard name, a parameter that has not been given yet, or a parameter's value."""
     if not before:
         return source(session, "wizard")
     if before[0] not in names():

@@ -1,1 +1,1 @@
-"""`crm`: its start, the prompt, completion. The commands are in `crmsh.levels`."""
+"""The entry point, prompt and completion of `crm`. The commands are in `crmsh.levels`."""

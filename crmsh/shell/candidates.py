@@ -1,4 +1,4 @@
-"""What can be named in a line: ids, nodes, agents, files, by the names that the levels' tables have for them."""
+"""Sources of completion candidates (ids, nodes, agents, files), keyed by the names used in `Command.arguments`."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from manage.wizards.definition import load, names
 from pengine.local_zone import zone_here
 
 REQUIRED = "required: "
-"""How the help of a parameter begins that must be given."""
+"""The prefix of a required parameter's description."""
 
 
 def source(session: ShellSession, name: str) -> list[Completion]:
-    """The candidates of a source by its name, or the literal words of it."""
+    """Return the candidates of a named source. Any other name is a list of literal words separated by `|`."""
     if name in SOURCES:
         return SOURCES[name](session)
     return [Completion(word) for word in name.split("|") if word]
@@ -90,7 +90,7 @@ def _agents(session: ShellSession) -> list[Completion]:
 
 
 def _past_nodes(session: ShellSession) -> list[Completion]:
-    """Nodes that the history has something of."""
+    """Return the nodes that appear in the history source."""
     return [Completion(node.name) for node in history_of(session).source.nodes]
 
 

@@ -1,4 +1,4 @@
-"""`cibsecret`: `crm resource secret` with the words and exit codes of Pacemaker's tool."""
+"""`cibsecret`: `crm resource secret` with the syntax and exit codes of Pacemaker's tool."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ Commands:
 )
 _TAG = "instance_attributes"
 _WORDS = {"set": (3, 4), "get": (3,), "check": (3,), "stash": (3,), "unstash": (3,), "delete": (3,), "sync": (1,)}
-"""How many words a command line may have."""
+"""The allowed numbers of arguments for each command, including the command itself."""
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -77,13 +77,13 @@ def _in_cib(backend: Backend, of: Secret) -> str | None:
 
 
 def _delete_plain(backend: Backend, of: Secret, nodes: list[str]) -> int:
-    """A parameter that is no secret goes all the same, and so do files that were left of it."""
+    """Delete a parameter that is not a secret, and any leftover secret files for it."""
     edit(backend, lambda copy: delete_parameter(copy, find_resource(copy, of.resource), _TAG, of.name))
     return _tell(of.remove(nodes)) if backend.live and os.path.exists(of.path) else exit_codes.OK
 
 
 def _refuse(command: str, of: Secret, known: str | None, value: list[str]) -> None:
-    """What does not go with the value that the CIB has. Raises Failure."""
+    """Raise Failure if the command conflicts with the parameter's current value in the CIB."""
     what = f"parameter '{of.name}' of '{of.resource}'"
     if command in ("get", "check") and known != MARK:
         raise Failure(exit_codes.CONFIG, f"{what} is not kept in files")
@@ -111,7 +111,7 @@ def _without_cib(call: ToolCall, command: str, of: Secret, value: list[str], nod
 
 
 def _check(of: Secret, nodes: list[str]) -> int:
-    """What differs is told; nothing where all is well, as scripts expect."""
+    """Report the nodes whose secret differs. Print nothing on success, as scripts expect."""
     wrong = [f"{node}: {what}" for node, what in of.compare(nodes).items() if what]
     _tell(wrong)
     return exit_codes.DIGEST if wrong else exit_codes.OK
