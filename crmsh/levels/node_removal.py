@@ -68,14 +68,14 @@ def remove(session: ShellSession, arguments: list[str]) -> None:
         cluster_qdevice.remove(session, agreed=force or any(option in YES for option in options))
         return
     if not names:
-        raise CommandError("remove: which node? usage: remove [-F] [-y] NODE…")
+        raise CommandError("remove: no node was given; usage: remove [-F] [-y] NODE…")
     remotes = [name for name in names if name in remote_names(session.backend.parsed())]
     members = [name for name in names if name not in remotes]
     _check(session, members, force)
-    question = f"Stop {', '.join(names)}, and take {'it' if len(names) == 1 else 'them'} out of the cluster for good?"
+    question = f"Stop {', '.join(names)} and remove {'it' if len(names) == 1 else 'them'} from the cluster permanently?"
     has_person(session)
     if not (session.dry_run or force or any(option in YES for option in options) or session.confirm(question)):
-        raise CommandError("nothing was removed: say yes, or use -y")
+        raise CommandError("nothing was removed: confirm at the prompt, or use -y")
     for name in remotes:
         _empty_remote(session, name, force)
         cluster_remote_nodes.forget(session, name, force)
@@ -88,10 +88,10 @@ def _empty_remote(session: ShellSession, name: str, force: bool) -> None:
     if not running_on(session.read_cib(), name):
         return
     if session.backend.live and not session.dry_run:
-        session.info(f"moving away what runs on {name}")
+        session.info(f"moving resources off {name}")
         empty(session, name, force)
     elif not (force or session.dry_run):
-        raise CommandError(f"resources run on {name}: --force removes it all the same")
+        raise CommandError(f"resources are running on {name}: use --force to remove it anyway")
 
 
 def _check(session: ShellSession, names: list[str], force: bool) -> None:
@@ -103,17 +103,17 @@ def _check(session: ShellSession, names: list[str], force: bool) -> None:
         except ActionError as error:
             raise CommandError(error.text, rc=error.rc) from None
         if is_here(name):
-            raise CommandError(f"'{name}' is this node: 'crm cluster leave' takes it out of the cluster")
+            raise CommandError(f"'{name}' is the local node: run 'crm cluster leave' to remove it")
     if set(names) >= set(voters(session.backend.parsed())):
-        raise CommandError("no node would be left: 'crm cluster stop --all' ends the cluster")
+        raise CommandError("cannot remove all nodes: to stop the cluster, run 'crm cluster stop --all'")
     if force:
         return
     refuse_loss_of_fencing(session.backend.parsed(), names)
     cib = session.read_cib()
     used = [f"{name} ({', '.join(found)})" for name in names if (found := running_on(cib, name))]
     if used:
-        text = f"resources run on {', '.join(used)}: 'crm node standby {names[0]}' moves them away"
-        raise CommandError(f"{text}, --force stops them there and removes the node all the same")
+        text = f"resources are running on {', '.join(used)}: run 'crm node standby {names[0]}' to move them"
+        raise CommandError(f"{text}, or use --force to stop them there and remove the node anyway")
 
 
 def _remove(session: ShellSession, name: str, force: bool) -> None:
@@ -133,7 +133,7 @@ def _remove(session: ShellSession, name: str, force: bool) -> None:
     forget_node_status(session.backend, name, name)
     if session.dry_run:
         return
-    session.info(f"{name} is stopped and has no vote any more")
+    session.info(f"{name} is stopped and no longer has a vote")
     if on_corosync:
         rollout = Rollout(session.backend.client())
         rollout.remove(name)
@@ -144,8 +144,8 @@ def _remove(session: ShellSession, name: str, force: bool) -> None:
     for node, problem in problems.items():
         session.error(f"{node}: {problem}")
     if problems:
-        text = f"{name} is removed, but {ha_cf} still names it on {', '.join(problems)}"
-        raise CommandError(f"{text}: take it out of the 'node' lines there, and its 'ucast' lines")
+        text = f"{name} was removed, but is still listed in {ha_cf} on {', '.join(problems)}"
+        raise CommandError(f"{text}: remove it from the 'node' and 'ucast' lines there")
 
 
 def _can_be_told(session: ShellSession, name: str) -> bool:
@@ -178,7 +178,7 @@ def _forget(session: ShellSession, name: str, ha_cf: str) -> dict[str, str]:
         except ClientError:
             pass  # a member with an earlier version does not support this; edit the files instead
         else:
-            return dict.fromkeys(told.off, "is off")
+            return dict.fromkeys(told.off, "is offline")
     nodes = list(voters(session.backend.parsed()))
     return change_file(nodes, ha_cf, partial(without_node, node=name, addresses=addresses))
 
@@ -211,21 +211,24 @@ def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
     script = _PUT_AWAY_COROSYNC + _PUT_AWAY if on_corosync else _PUT_AWAY
     aside = run_on([name], ["sh", "-c", script, "sh", ha_cf, REMOVED], FILE_S_MAX)[0]
     if aside.code:
-        session.warning(f"{name}: {why(aside)}; with {ha_cf} it comes back into the cluster at its next start")
+        session.warning(
+            f"{name}: {why(aside)}; remove {ha_cf} on that node, or it will rejoin the cluster at its next start"
+        )
 
 
 def _accept_unstopped(session: ShellSession, stopped: NodeResult, ha_cf: str, force: bool) -> None:
     """Raise CommandError for a node that could not be stopped, unless it is offline and the removal is forced."""
     name = stopped.node
-    text = f"{name} {'did not stop' if stopped.reached else 'was not reached over ssh'} ({why(stopped)})"
+    text = f"{name} {'did not stop' if stopped.reached else 'is unreachable over ssh'} ({why(stopped)})"
     if node_is_online(session.read_cib(), name):
-        raise CommandError(f"{text} and is in the cluster: enter 'heartbeat stop' there, then remove it")
+        raise CommandError(f"{text} and is still a member: run 'heartbeat stop' on it, then remove it")
     if not force:
-        ways = "if it runs, 'crm cluster leave' there removes it, if it is gone for good, --force here"
+        ways = "if it is running, run 'crm cluster leave' on it; if it no longer exists, use --force"
         raise CommandError(f"{text}; it was not removed: {ways}")
     session.warning(
-        f"{text}. Make sure that it is off: the cluster may start elsewhere what ran there. Before it is switched on "
-        f"again, remove {ha_cf} from its disk, or it comes back into the cluster"
+        f"{text}. Make sure that it is powered off, because the cluster may start its resources "
+        f"elsewhere. Before you power it on again, remove {ha_cf} from its disk, or it will rejoin the "
+        "cluster"
     )
 
 
@@ -233,5 +236,7 @@ def _wait_until_gone(session: ShellSession, name: str, seconds: float) -> None:
     deadline = time.monotonic() + seconds
     while session.backend.live and name in session.backend.client().state().members:
         if time.monotonic() > deadline:
-            raise CommandError(f"{name} was told to stop, and is still there: 'heartbeat status' on it says why")
+            raise CommandError(
+                f"{name} was asked to stop but is still a member: run 'heartbeat status' on it for the reason"
+            )
         time.sleep(0.1)

@@ -41,7 +41,7 @@ def _keep(changes: dict[str, str | None]) -> None:
     try:
         keep(changes)
     except OSError as error:
-        raise CommandError(f"the options cannot be kept in {error.filename}: {error.strerror}") from None
+        raise CommandError(f"cannot save the options to {error.filename}: {error.strerror}") from None
 
 
 def set_option(session: ShellSession, arguments: list[str]) -> None:
@@ -79,7 +79,7 @@ def _setter(name: str) -> Callable[[ShellSession, list[str]], None]:
 def _command(name: str) -> Command:
     preference = PREFERENCES[name]
     values = "|".join(preference.values)
-    example = f"{name} {preference.values[-1] if values else preference.default or 'PROGRAM'}"
+    example = f"{name} {preference.values[-1] if values else preference.default or _EXAMPLE_VALUES[name]}"
     usage = f"{name} {f'{{{values}}}' if values else 'VALUE'}"
     return Command(
         name, _setter(name), usage, preference.summary, minimum=1, maximum=1, arguments=(values,), example=example
@@ -88,14 +88,14 @@ def _command(name: str) -> Command:
 
 LEVEL = Level(
     name="options",
-    summary="what you prefer about the shell",
+    summary="set your preferences for the shell",
     commands=commands(
-        Command("set", set_option, "set OPTION VALUE", "change an option and keep it", minimum=2, maximum=2,
+        Command("set", set_option, "set OPTION VALUE", "set an option and save it", minimum=2, maximum=2,
                 arguments=("|".join(PREFERENCES),), example="set sort-elements no"),
-        Command("show", show, "show [all|OPTION]", "options that differ from the defaults, all, or one", maximum=1,
+        Command("show", show, "show [all|OPTION]", "show the options", maximum=1,
                 arguments=("|".join(["all", *PREFERENCES]),), example="show all"),
-        Command("save", save, "save", "keep the options of this session", maximum=0, example="save"),
-        Command("reset", reset, "reset", "back to the defaults", maximum=0, example="reset"),
+        Command("save", save, "save", "save the options of this session", maximum=0, example="save"),
+        Command("reset", reset, "reset", "restore the default options", maximum=0, example="reset"),
         *map(_command, PREFERENCES),
     ),
 )  # fmt: skip

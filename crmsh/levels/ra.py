@@ -43,20 +43,20 @@ def providers(session: ShellSession, arguments: list[str]) -> None:
 
 LEVEL = Level(
     name="ra",
-    summary="resource agents and what they take",
+    summary="list, describe and test resource agents",
     commands=commands(
-        Command("classes", classes, "classes", "classes and providers of agents", maximum=0),
-        Command("list", list_agents, "list CLASS [PROVIDER]", "agents of a class", minimum=1, maximum=2,
+        Command("classes", classes, "classes", "list the agent classes and providers", maximum=0),
+        Command("list", list_agents, "list CLASS [PROVIDER]", "list the agents of a class", minimum=1, maximum=2,
                 arguments=("standard", "provider"), example="list ocf heartbeat"),
-        Command("info", info, "info [CLASS:[PROVIDER:]]TYPE", "parameters and operations of an agent",
+        Command("info", info, "info [CLASS:[PROVIDER:]]TYPE", "show an agent's parameters and operations",
                 aliases=("meta",), minimum=1, maximum=1, arguments=("agent",), example="info IPaddr2"),
         Command("validate", validate_agent, "validate [CLASS:[PROVIDER:]]TYPE [NAME=VALUE…]",
-                "let an agent check parameters, on this node", minimum=1, arguments=("agent",),
+                "validate parameters with an agent on this node", minimum=1, arguments=("agent",),
                 example="validate IPaddr2 ip=192.0.2.10"),
         Command("test", examine_agent, "test [CLASS:[PROVIDER:]]TYPE|FILE [NAME=VALUE…]",
-                "start, watch and stop an agent on this node, and judge its answers", minimum=1, arguments=("agent",),
+                "test an agent for OCF conformance on this node", minimum=1, arguments=("agent",),
                 example="test ./CronJobs file=/srv/db/jobs"),
-        Command("providers", providers, "providers TYPE [CLASS]", "providers of an agent", minimum=1, maximum=2,
+        Command("providers", providers, "providers TYPE [CLASS]", "list the providers of an agent", minimum=1, maximum=2,
                 example="providers Dummy"),
     ),
 )  # fmt: skip

@@ -26,7 +26,7 @@ from manage.ground.whole_files import write_whole
 
 COPY_TIMEOUT_S = 60.0
 _NO_ROLE = "none"
-_COPY = "'crm cluster remote copy' gives the other nodes the same"
+_COPY = "run 'crm cluster remote copy' to update the other nodes"
 
 
 def _directory() -> Path:
@@ -48,7 +48,7 @@ def _write(path: Path, data: bytes, mode: int = 0o600) -> None:
         make_directory(path.parent, 0o755)
         confine(path.parent, 0o755)
     except OSError as error:
-        raise CommandError(f"cannot make {path.parent}: {error.strerror}") from None
+        raise CommandError(f"cannot create {path.parent}: {error.strerror}") from None
     write_whole(path, data, mode)
 
 
@@ -61,7 +61,7 @@ def enable(session: ShellSession, arguments: list[str]) -> None:
     """Open the remote administration port, creating the certificates if necessary."""
     port = arguments[0] if arguments else str(DEFAULT_PORT)
     if not port.isascii() or not port.isdigit() or not 0 < int(port[:6]) < 65536:
-        raise CommandError(f"'{port}' is no port: expected 1 to 65535")
+        raise CommandError(f"invalid port '{port}': expected 1 to 65535")
     directory = _directory()
     made = not (directory / SERVER).exists()
     if made:
@@ -74,7 +74,7 @@ def enable(session: ShellSession, arguments: list[str]) -> None:
     if not (directory / USERS).exists():
         _write(directory / USERS, b"")
     _set_port(session, int(port))
-    session.info(f"clients of other machines can connect to port {port}; they need a copy of {directory / CA}")
+    session.info(f"remote clients can now connect to port {port}; they need a copy of {directory / CA}")
     if made:
         session.info(f"the certificates in {directory} are on this node only; {_COPY}")
 
@@ -86,14 +86,14 @@ def disable(session: ShellSession, arguments: list[str]) -> None:
 
 def _user(name: str) -> str:
     if not is_user_name(name):
-        raise CommandError(f"'{name}' can't be the name of a user: no blanks, no : , # / and at most 64 characters")
+        raise CommandError(f"invalid user name '{name}': use at most 64 characters, without spaces or any of : , # /")
     return name
 
 
 def keep_users(session: ShellSession, text: str) -> None:
     """Replace this node's users file."""
     _write(_directory() / USERS, text.encode())
-    session.info(f"this holds on this node; {_COPY}")
+    session.info(f"the change applies only to this node; {_COPY}")
 
 
 def copy(session: ShellSession, arguments: list[str]) -> None:
@@ -101,7 +101,7 @@ def copy(session: ShellSession, arguments: list[str]) -> None:
     others = [node for node in arguments or known_nodes(session.backend) if not is_here(node)]
     refused = copy_to(session, others)
     if refused:
-        raise CommandError(f"remote clients may find other users on {', '.join(refused)}")
+        raise CommandError(f"the users and certificates were not updated on {', '.join(refused)}")
 
 
 def copy_to(session: ShellSession, others: Sequence[str]) -> list[str]:
@@ -112,7 +112,7 @@ def copy_to(session: ShellSession, others: Sequence[str]) -> list[str]:
     """
     directory = _directory()
     if not (directory / CA).exists():
-        raise CommandError(f"there is nothing to copy in {directory}: 'cluster remote enable' makes it")
+        raise CommandError(f"there is nothing to copy in {directory}: run 'crm cluster remote enable' first")
     refused: dict[str, str] = {}
     # Copy the users file last, because it takes effect immediately.
     for path in (directory / name for name in (CA_KEY, CA, SERVER, SESSIONS, USERS)):
@@ -122,7 +122,10 @@ def copy_to(session: ShellSession, others: Sequence[str]) -> list[str]:
             refused |= {ran.node: ran.err.strip() or f"exit code {ran.code}" for ran in done if ran.code}
     for node in others:
         if node in refused:
-            session.error(f"{node}: {refused[node]}; by hand: scp -rp {directory} root@{node}:{directory.parent}/")
+            session.error(
+                f"{node}: {refused[node]}; to copy the files manually, run: scp -rp {directory} "
+                f"root@{node}:{directory.parent}/"
+            )
         else:
             session.out(f"{node}: has the same certificates and users")
     return list(refused)
@@ -140,7 +143,7 @@ def tell_rights(session: ShellSession, user: str) -> None:
     except BackendError:
         return  # users can be added while the cluster is stopped
     if not are_in_force(document, Subject(user)):
-        session.info(f"no access list holds for {user}, who may read and change everything")
+        session.info(f"no ACL applies to {user}, who can therefore read and change everything")
 
 
 def ask_secret(what: str) -> str:
@@ -149,7 +152,7 @@ def ask_secret(what: str) -> str:
         return sys.stdin.readline().rstrip("\n")
     secret = getpass(f"{what}: ")
     if getpass("Again: ") != secret:
-        raise CommandError("the two differ: nothing was changed")
+        raise CommandError("the two entries do not match: nothing was changed")
     return secret
 
 
@@ -157,10 +160,10 @@ def password(session: ShellSession, arguments: list[str]) -> None:
     """Set a user's password, from a prompt or from standard input."""
     user = _user(arguments[0])
     if session.line_number:
-        raise CommandError(f"a password can't stand among commands: use 'crm cluster remote password {user}'")
-    secret = ask_secret(f"New password of {user}")
+        raise CommandError(f"a password cannot be set from a crm script: run 'crm cluster remote password {user}'")
+    secret = ask_secret(f"New password for {user}")
     if not secret:
-        raise CommandError("an empty password lets nobody in")
+        raise CommandError("the password must not be empty")
     keep_users(session, with_password(users_text(), user, secret, os.urandom(SALT_BYTES)))
     tell_rights(session, user)
 
@@ -174,11 +177,14 @@ def certificate(session: ShellSession, arguments: list[str]) -> None:
     try:
         pem = issue(_read(directory / CA), _read(directory / CA_KEY), user, server=False)
     except NotSigned as error:
-        text = f"{directory / CA_KEY} can't sign ({error}): 'cluster remote enable' makes it, 'trust' takes others"
+        text = (
+            f"cannot sign with {directory / CA_KEY} ({error}): run 'crm cluster remote enable' to create a "
+            "CA, or use 'crm cluster remote trust' for a certificate from another CA"
+        )
         raise CommandError(text) from None
     _write(target, pem)
     keep_users(session, with_certificate(users_text(), user, fingerprint(pem)))
-    session.info(f"{target} has the key too: give it to {user} alone, who names it in CIB_cert_file")
+    session.info(f"{target} contains the private key: give it only to {user}, who must set CIB_cert_file to its path")
     tell_rights(session, user)
 
 
@@ -188,7 +194,7 @@ def trust(session: ShellSession, arguments: list[str]) -> None:
     try:
         known = fingerprint(_read(path))
     except NotSigned as error:
-        raise CommandError(f"{path} is no certificate: {error}") from None
+        raise CommandError(f"{path} is not a certificate: {error}") from None
     keep_users(session, with_certificate(users_text(), user, known))
     tell_rights(session, user)
 
@@ -216,7 +222,10 @@ def role(session: ShellSession, arguments: list[str]) -> None:
         edit(session.backend, lambda copy: give_role(copy, user, wanted), session.force)
     session.info(f"{user} {WORDS[NOTHING if wanted == _NO_ROLE else wanted]}")
     if not cluster_options(session.backend.parsed()).enable_acl:
-        session.info("access lists are off, and everybody may do everything: crm configure property enable-acl=true")
+        session.info(
+            "ACLs are disabled, so every user has full access; to enable them, run: crm configure property "
+            "enable-acl=true"
+        )
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
@@ -235,23 +244,23 @@ def show(session: ShellSession, arguments: list[str]) -> None:
 
 LEVEL = Level(
     name="remote",
-    summary="clients on machines that are no nodes",
+    summary="manage remote administration and its users",
     commands=commands(
-        Command("enable", enable, "enable [PORT]", "open the port; makes the certificates at the first time",
+        Command("enable", enable, "enable [PORT]", "open the remote administration port",
                 maximum=1, example="enable 3121"),
-        Command("disable", disable, "disable", "close the port", maximum=0),
-        Command("password", password, "password USER", "let a user in by password", minimum=1, maximum=1,
+        Command("disable", disable, "disable", "close the remote administration port", maximum=0),
+        Command("password", password, "password USER", "create a user or change a user's password", minimum=1, maximum=1,
                 example="password alice"),
-        Command("certificate", certificate, "certificate USER", "make a certificate that lets a user in", minimum=1,
+        Command("certificate", certificate, "certificate USER", "issue a client certificate for a user", minimum=1,
                 maximum=1, example="certificate alice"),
-        Command("trust", trust, "trust USER FILE", "let a user in by a certificate that exists", minimum=2, maximum=2,
+        Command("trust", trust, "trust USER FILE", "accept an existing client certificate for a user", minimum=2, maximum=2,
                 arguments=("", "file"), example="trust alice alice.crt"),
-        Command("delete", delete, "delete USER…", "let users in no more", minimum=1, example="delete alice"),
-        Command("copy", copy, "copy [NODE…]", "give the other nodes the same certificates and users",
+        Command("delete", delete, "delete USER…", "delete users", minimum=1, example="delete alice"),
+        Command("copy", copy, "copy [NODE…]", "copy the certificates and users to the other nodes",
                 example="copy node2"),
-        Command("role", role, "role USER look|operate|all|none", "what a user may do, by a ready access list",
+        Command("role", role, "role USER look|operate|all|none", "assign a predefined ACL role to a user",
                 minimum=2, maximum=2, arguments=("", "look|operate|all|none"), changes=True,
                 example="role alice operate"),
-        Command("show", show, "show", "the port and the users", maximum=0),
+        Command("show", show, "show", "show the port and the users", maximum=0),
     ),
 )  # fmt: skip

@@ -87,10 +87,10 @@ def _clear_when_settled(session: ShellSession, name: str, node: str, left: str) 
         raise CommandError(f"'{settled.resource}' was not moved{aim}: {where}; the constraint was removed")
     if settled.is_preferred:
         session.info(
-            f"{where}; a preference for that takes the place of the ban, since it would not stay there without"
+            f"{where}; the ban was replaced with a preference for that location, so that the resource stays there"
         )
     elif settled.is_held:
-        session.info(f"{where}; the constraint stays, since it would not stay there without")
+        session.info(f"{where}; the constraint was kept, because the resource would move again without it")
     else:
         session.info(f"{where} and stays there: the constraint was removed ({KEEP} would have kept it)")
 

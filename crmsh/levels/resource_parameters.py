@@ -25,7 +25,7 @@ def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:
         if verb == "show":
             value = get_parameter(find_resource(read_copy(session.backend), resource), tag, name)
             if value is None:
-                session.info(f"'{resource}' has no value of its own for '{name}'")
+                session.info(f"'{name}' is not set directly on '{resource}'")
             else:
                 session.out(value)
             return

@@ -27,7 +27,9 @@ else:
 def _may_remove(session: ShellSession, what: str) -> bool:
     """Return whether to remove a member's meta attribute that conflicts with its group's."""
     manages = session.preference("manage-children")
-    return manages == "always" or (manages == "ask" and session.confirm(f"{what} contradicts. Remove it?", True))
+    return manages == "always" or (
+        manages == "ask" and session.confirm(f"{what} conflicts with this change. Remove it?", True)
+    )
 
 
 def _set_meta(session: ShellSession, names: list[str], attribute: str, value: str) -> None:
@@ -99,7 +101,7 @@ def manage(session: ShellSession, arguments: list[str]) -> None:
     """Set is-managed=true on resources."""
     _set_meta(session, arguments, "is-managed", "true")
     for found in left_alone(session.backend, arguments):
-        session.warning(f"'{found.resource}' is managed again, but still left alone: {found.text}")
+        session.warning(f"is-managed was set, but the cluster still does not manage '{found.resource}': {found.text}")
 
 
 def unmanage(session: ShellSession, arguments: list[str]) -> None:
@@ -115,4 +117,4 @@ def maintenance(session: ShellSession, arguments: list[str]) -> None:
     is_on = word in ("on", "true")
     _set_meta(session, arguments[:1], "maintenance", "true" if is_on else "false")
     for found in left_alone(session.backend, arguments[:1]) if not is_on else ():
-        session.warning(f"'{found.resource}' is still left alone: {found.text}")
+        session.warning(f"the cluster still does not manage '{found.resource}': {found.text}")

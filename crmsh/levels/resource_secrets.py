@@ -29,7 +29,7 @@ def secret(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"usage: {SECRET_USAGE}")
     try:
         if find_resource(read_copy(session.backend), resource).tag not in ("primitive", "template"):
-            raise CommandError(f"'{resource}' is no primitive: only those have parameters for an agent")
+            raise CommandError(f"'{resource}' is not a primitive, so it has no agent parameters")
     except ActionError as error:
         raise CommandError(error.text, rc=error.rc) from None
     run(session, Secret(resource, name), arguments[3:])
@@ -74,7 +74,10 @@ def _spread(session: ShellSession, of: Secret, value: str) -> None:
     if not _reaches_files(session, f"the value of '{of.name}' would be written to a file on each node"):
         return
     for failure in of.write(value, _nodes(session)):
-        session.error(f"{failure}: it can't start there before 'secret {of.resource} set {of.name}' reaches that node")
+        session.error(
+            f"{failure}: the resource cannot start on that node until you repeat 'crm resource secret "
+            f"{of.resource} set {of.name}'"
+        )
 
 
 def _set(session: ShellSession, of: Secret, words: list[str]) -> None:
@@ -84,12 +87,14 @@ def _set(session: ShellSession, of: Secret, words: list[str]) -> None:
         raise CommandError(f"no value was given for '{of.name}': nothing was changed")
     if words and session.is_single and sys.stdin.isatty():
         session.warning(
-            f"every user could see the value in the process list, and your shell's history has it: "
-            f"'crm resource secret {of.resource} set {of.name}' asks for it"
+            "the value was visible in the process list and is in your shell history: to be prompted "
+            f"instead, run 'crm resource secret {of.resource} set {of.name}'"
         )
     _spread(session, of, value)
     if known:
-        session.info(f"the cluster does not see that it is another value: 'resource restart {of.resource}' applies it")
+        session.info(
+            f"the cluster does not detect a changed secret: run 'crm resource restart {of.resource}' to apply it"
+        )
     else:
         _write(session, of, MARK)
 
@@ -99,41 +104,45 @@ def _stash(session: ShellSession, of: Secret, _: list[str]) -> None:
     if value is None:
         raise CommandError(f"'{of.resource}' has no parameter '{of.name}'")
     if value == MARK:
-        raise CommandError(f"the value of '{of.name}' is kept in files already")
+        raise CommandError(f"'{of.name}' is already stored as a secret")
     _spread(session, of, value)
     _write(session, of, MARK)
     if session.backend.live:
         run, name = NodeDirectories.from_environment().run, of.resource
         session.info(
-            f"each node takes the old value out of the earlier configurations that it keeps; {run}/lrmd has it until "
-            f"'resource restart {name}' and 'resource refresh {name}'. Saved files, backups and nodes of 0.1.0 may "
-            f"have it still: where others can have seen it, change the password ('help secrets')"
+            f"each node now removes the value from its archived configurations. It remains in {run}/lrmd "
+            f"until you run 'crm resource restart {name}' and 'crm resource refresh {name}'. Saved "
+            "files, backups and nodes running 0.1.0 may still contain it: change the password if others "
+            "could read them (see 'crm help secrets')"
         )
 
 
 def _unstash(session: ShellSession, of: Secret, _: list[str]) -> None:
     if _in_cib(session, of) != MARK:
-        raise CommandError(f"the value of '{of.name}' is not kept in files")
+        raise CommandError(f"'{of.name}' is not stored as a secret")
     _end_files(session, of, of.read())
 
 
 def _delete(session: ShellSession, of: Secret, _: list[str]) -> None:
     if _in_cib(session, of) != MARK:
-        raise CommandError(f"the value of '{of.name}' is not kept in files: 'resource param' deletes it")
+        raise CommandError(
+            f"'{of.name}' is not stored as a secret: run 'crm resource param {of.resource} delete {of.name}' "
+            "to delete it"
+        )
     _end_files(session, of, None)
 
 
 def _end_files(session: ShellSession, of: Secret, value: str | None) -> None:
     """Set or delete the parameter in the CIB, then remove the secret files. Raise Failure if a file remains."""
-    removes = _reaches_files(session, f"the file of '{of.name}' would be removed on each node")
+    removes = _reaches_files(session, f"the secret file for '{of.name}' would be removed from each node")
     if removes:
         _refuse_unpermitted(of)
     _write(session, of, value)
     failures = of.remove(_nodes(session)) if removes else []
     for failure in failures:
-        session.warning(f"{failure}: the file is still there")
+        session.warning(f"{failure}: the secret file was not removed")
     if failures:
-        way = f"'cibsecret -C delete {of.resource} {of.name}' removes it once that is put right"
+        way = f"fix the problem, then run 'cibsecret -C delete {of.resource} {of.name}'"
         raise CommandError(f"the configuration is changed, but the value is still on some nodes: {way}")
 
 
@@ -146,7 +155,7 @@ def _refuse_unpermitted(of: Secret) -> None:
     except PermissionError:
         pass
     if not os.access(os.path.dirname(of.path), os.W_OK | os.X_OK):
-        raise CommandError(f"{of.path} is for root to remove: nothing was changed")
+        raise CommandError(f"only root can remove {of.path}: nothing was changed")
 
 
 def _show(session: ShellSession, of: Secret, _: list[str]) -> None:
@@ -156,9 +165,11 @@ def _show(session: ShellSession, of: Secret, _: list[str]) -> None:
 def _check(session: ShellSession, of: Secret, _: list[str]) -> None:
     found = of.compare(_nodes(session))
     for node, wrong in found.items():
-        session.out(f"{node}: {wrong or 'the same'}")
+        session.out(f"{node}: {wrong or 'identical'}")
     if any(found.values()):
-        raise CommandError(f"'secret {of.resource} set {of.name}' gives all nodes the same value")
+        raise CommandError(
+            f"the secret is not the same on all nodes: run 'crm resource secret {of.resource} set {of.name}'"
+        )
 
 
 _VERBS: dict[str, Callable[[ShellSession, Secret, list[str]], None]] = {

@@ -44,7 +44,7 @@ def _cleanup(session: ShellSession, arguments: list[str], refresh: bool) -> None
         raise CommandError(error.text, error.details, error.rc) from error
     what = "history" if refresh else "failures"
     session.info(
-        done.text or f"{what} of {resource or 'all resources'} on {node or 'all nodes'} forgotten, probing again"
+        done.text or f"{what} of {resource or 'all resources'} on {node or 'all nodes'} cleared, probing again"
     )
 
 
@@ -60,7 +60,7 @@ def _tell_under_way(session: ShellSession, resource: str, node: str) -> int:
     ]
     status.fencing = []
     for sentence in sentences(status, int(time.time())):
-        session.info(f"waiting for the end of what is under way: {sentence}")
+        session.info(f"waiting for a pending operation: {sentence}")
     return max((each.limit_ms for each in status.under_way), default=0)
 
 
@@ -100,8 +100,11 @@ def trace(session: ShellSession, arguments: list[str]) -> None:
         return let_trace(copy, name, operation, interval, directory)
 
     traced = edited(session, change)
-    where = directory or "trace_ra below HA_VARLIB, usually /var/lib/heartbeat/trace_ra"
-    session.info(f"traced from their next run on: {', '.join(traced)}; written on the node that runs them, to {where}")
+    where = directory or "$HA_VARLIB/trace_ra (usually /var/lib/heartbeat/trace_ra)"
+    session.info(
+        f"tracing starts with the next run of {', '.join(traced)}; the traces are written to {where} on the "
+        "node that runs the resource"
+    )
 
 
 def untrace(session: ShellSession, arguments: list[str]) -> None:
@@ -110,7 +113,7 @@ def untrace(session: ShellSession, arguments: list[str]) -> None:
     interval = next((word for word in words if _is_time(word)), "")
     operation = next((word for word in words if word != interval), "")
     ended = edited(session, lambda copy: end_trace(copy, name, operation, interval))
-    session.info(f"no longer traced: {', '.join(ended)}" if ended else f"nothing of '{name}' was traced")
+    session.info(f"no longer traced: {', '.join(ended)}" if ended else f"tracing was not enabled for '{name}'")
 
 
 def failcount(session: ShellSession, arguments: list[str]) -> None:

@@ -39,25 +39,25 @@ STATUS_OPTIONS = {
 
 LEVEL = Level(
     name="",
-    summary="the top of the shell",
+    summary="the top-level commands",
     commands=commands(
         Command(
             "status", root_commands.status,
             "status [bynode|inactive|ops|timing|failcounts|full|services|xml|html|json …]",
-            "what the cluster is doing", aliases=("st",), arguments=("|".join(STATUS_OPTIONS),), repeat=True,
+            "show the cluster status", aliases=("st",), arguments=("|".join(STATUS_OPTIONS),), repeat=True,
             example="status full",
         ),
-        Command("verify", root_commands.verify, "verify", "check the configuration that is in force",
+        Command("verify", root_commands.verify, "verify", "check the committed configuration for errors",
                 arguments=("scores",)),
         Command("report", root_commands.report, "report [OPTIONS] [DEST]",
-                "logs, configuration and decisions, packed for others",
+                "collect logs and configuration in an archive for support",
                 example="report -f 'Mar 1 10:00' -t 11:30 /tmp/outage", more=report_arguments.usage),
         Command("explain", root_commands.explain, "explain RSC [NODE]",
-                "why a resource is where it is, or why not on a node",
+                "explain why a resource runs where it does, or does not run",
                 minimum=1, maximum=2, arguments=("resource", "node"), example="explain vip n2"),
         Command("console", console.console,
                 "console enable [PORT] [--all]|disable|open|status|token|certificate|FILE|REPORT|shadow:NAME",
-                "pages in a browser: what is wrong, why, and what helps", minimum=1,
+                "manage the web console", minimum=1,
                 arguments=("document",), example="console enable", more=console.about),
     ),
     below={

@@ -33,7 +33,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
             continue
         name = next((known for known in STATUS_OPTIONS if known.startswith(word)), None)
         if name is None:
-            raise CommandError(f"status: unknown word '{word}'{did_you_mean(word, list(STATUS_OPTIONS))}")
+            raise CommandError(f"status: unknown argument '{word}'{did_you_mean(word, list(STATUS_OPTIONS))}")
         options.append(STATUS_OPTIONS[name])
     if session.backend.live:
         options.append("--include=unserved")

@@ -43,16 +43,20 @@ DISKS_MAX = 3
 """The maximum number of disks that sbd supports."""
 _SERVICE_S_MAX = 60.0
 _AGENT = "fence_sbd"
-_PARTS = {"disk_metadata": "timeouts on the disks", "sysconfig": SETTINGS, "property": "what the cluster does with it"}
+_PARTS = {
+    "disk_metadata": "timeouts on the disks",
+    "sysconfig": SETTINGS,
+    "property": "fencing properties of the cluster",
+}
 _PROPERTIES = ("stonith-enabled", "stonith-timeout")
 _TIMEOUT, _WATCHDOG, _DISK = "-timeout", "watchdog-device", "device"
 _HELP = {
-    "watchdog-timeout": "seconds without the disks after which a node resets itself",
-    "msgwait-timeout": "seconds after which a message counts as read: at least twice that",
+    "watchdog-timeout": "seconds without disk access after which a node resets itself",
+    "msgwait-timeout": "seconds until a message is considered delivered (at least twice watchdog-timeout)",
     "allocate-timeout": "seconds to wait for a slot on a disk",
-    "loop-timeout": "seconds between two looks at a disk",
-    _DISK: "a disk that all nodes share; once for each",
-    _WATCHDOG: "the watchdog that sbd feeds, such as /dev/watchdog",
+    "loop-timeout": "seconds between reads of a disk",
+    _DISK: "a shared disk; repeat for each disk",
+    _WATCHDOG: "the watchdog that sbd uses, such as /dev/watchdog",
 }
 
 
@@ -62,7 +66,7 @@ def _engine() -> Engine:
 
 
 def _restart() -> str:
-    return f"'systemctl restart {_engine()}', one node after the other"
+    return f"run 'systemctl restart {_engine()}' on one node at a time"
 
 
 def _nodes(session: ShellSession) -> list[str]:
@@ -105,11 +109,11 @@ def status(session: ShellSession, arguments: list[str]) -> None:
         for slot in read_slots(reader, disk):
             session.out(f"  {slot.node}: {slot.message}{f' from {slot.sender}' if slot.sender else ''}")
     if not _tell_doubts(session, watchers, timeouts):
-        raise CommandError("fencing through the disks can't be relied on")
+        raise CommandError("SBD fencing is not reliable: see the errors above")
 
 
 def _in_words(timeouts: Mapping[str, int]) -> str:
-    return ", ".join(f"{name} {value} s" for name, value in timeouts.items()) or "sbd has not written to it yet"
+    return ", ".join(f"{name} {value} s" for name, value in timeouts.items()) or "not initialised for sbd"
 
 
 def _tell_doubts(session: ShellSession, watchers: list[SbdDaemon], timeouts: Mapping[str, Mapping[str, int]]) -> bool:
@@ -117,7 +121,7 @@ def _tell_doubts(session: ShellSession, watchers: list[SbdDaemon], timeouts: Map
     copy = read_copy(session.backend)
     fencing, safe = _fencing(copy), True
     if not timeouts:
-        session.info("sbd uses no disk: 'crm sbd device add DISK' gives it one")
+        session.info("sbd has no disk: run 'crm sbd device add DISK' to add one")
     for name, written in fencing.items():
         blind = {
             watcher.node: ", ".join(unread)
@@ -126,37 +130,38 @@ def _tell_doubts(session: ShellSession, watchers: list[SbdDaemon], timeouts: Map
         }
         if _is_stopped(copy, name):
             if not blind:
-                session.info(f"'{name}' is stopped, and could fence: 'crm resource start {name}'")
+                session.info(f"'{name}' is stopped but ready for use: run 'crm resource start {name}'")
             continue
         for node, unseen in blind.items():
             safe = False
             session.error(
-                f"{node} does not watch {unseen}: '{name}' would report it as fenced while it goes on; "
-                f"'crm resource stop {name}' until it does"
+                f"{node} does not watch {unseen}, so '{name}' would report it as fenced while it keeps "
+                f"running; run 'crm resource stop {name}' until this is fixed"
             )
         more = [disk for disk in timeouts if disk not in written and all(disk in w.watched for w in watchers)]
         if more:
             value = ",".join([*written, *more])
-            session.info(f"{', '.join(more)} can be used: 'crm resource param {name} set devices {value}'")
+            session.info(f"to use {', '.join(more)} for fencing, run 'crm resource param {name} set devices {value}'")
     disks = [disk for disk in timeouts if all(disk in watcher.watched for watcher in watchers)]
     if disks and not fencing:
-        session.info(f"nothing fences through the disks yet: 'crm script run sbd devices={','.join(disks)}'")
+        session.info(f"no fence device uses the disks yet: run 'crm script run sbd devices={','.join(disks)}'")
     wait = longest_wait(timeouts)
     for name in [name for name in fencing if not _is_stopped(copy, name)]:
         given = _power_timeout(copy, name, POWER_TIMEOUT_S)
         if 0 < given < patience_for(wait):
-            remedy = f"'crm resource param {name} set power_timeout {patience_for(wait)}'"
+            remedy = f"run 'crm resource param {name} set power_timeout {patience_for(wait)}'"
             if not _power_timeout(copy, name, 0):
-                session.warning(f"on a node of an earlier version '{name}' gives up after {given} s: {remedy}")
+                session.warning(f"on nodes with an earlier version, '{name}' times out after only {given} s: {remedy}")
             elif given <= wait:
                 safe = False
-                text = f"'{name}' gives up after {given} s, but a message takes {wait} s: all its fencing fails"
+                text = f"'{name}' times out after {given} s, but msgwait is {wait} s, so fencing always fails"
                 session.error(f"{text}; {remedy}")
             else:
-                session.warning(f"'{name}' gives up after {given} s, barely later than a message takes: {remedy}")
+                session.warning(f"'{name}' times out after {given} s, which is barely longer than msgwait: {remedy}")
     if fencing and seconds(property_value(copy, "stonith-timeout") or "", "stonith-timeout") <= wait:
         session.warning(
-            f"fencing takes {wait} s, and is given up before: 'crm configure property stonith-timeout={wait * 6 // 5}s'"
+            f"stonith-timeout is too short, because SBD fencing takes {wait} s: run 'crm configure "
+            f"property stonith-timeout={wait * 6 // 5}s'"
         )
     return safe
 
@@ -208,7 +213,7 @@ def device(session: ShellSession, arguments: list[str]) -> None:
     if unknown := [disk for disk in named if disk not in disks]:
         raise CommandError(f"{', '.join(unknown)} is not used; sbd uses {', '.join(disks) or 'no disk'}")
     if set(named) == set(disks):
-        raise CommandError("no disk would be left: 'crm sbd purge' ends fencing through disks")
+        raise CommandError("cannot remove the last disk: run 'crm sbd purge' to disable SBD fencing")
     _arrange(session, watchers, [disk for disk in disks if disk not in named], {})
 
 
@@ -239,7 +244,7 @@ def configure(session: ShellSession, arguments: list[str]) -> None:
 
 def _path(text: str) -> str:
     if not re.fullmatch(r"/[\w./:+@=-]+", text):
-        raise CommandError(f"'{text}' is not the whole path of a device, such as /dev/disk/by-id/…")
+        raise CommandError(f"'{text}' is not an absolute device path, such as /dev/disk/by-id/…")
     return text
 
 
@@ -253,7 +258,7 @@ def _all_known(session: ShellSession) -> list[SbdDaemon]:
         if watcher.problem:
             session.error(f"{watcher.node}: {watcher.problem}")
     if any(watcher.problem for watcher in watchers):
-        raise CommandError("nothing was changed: every node has to be reached and to have sbd installed")
+        raise CommandError("nothing was changed: every node must be reachable and have sbd installed")
     return watchers
 
 
@@ -272,7 +277,7 @@ def _arrange(
     there = read_timeouts(_reader(nodes), dict.fromkeys([*before, *disks]))
     wanted = {**next(filter(None, there.values()), DEFAULTS), **timeouts}
     if wanted["msgwait"] < 2 * wanted["watchdog"]:
-        text = f"a node may need {2 * wanted['watchdog']} s to be down, twice its watchdog-timeout"
+        text = f"a node may take {2 * wanted['watchdog']} s, twice its watchdog-timeout, to reset"
         raise CommandError(f"msgwait-timeout={wanted['msgwait']} is too short: {text}")
     fresh = [disk for disk in disks if not there[disk] or not wanted.items() <= there[disk].items()]
     _ask(session, watchers, fresh)
@@ -288,25 +293,27 @@ def _arrange(
     values = {"SBD_DEVICE": ";".join(disks), "SBD_PACEMAKER": "no", "SBD_SYNC_RESOURCE_STARTUP": "no"}
     values |= {"SBD_WATCHDOG_DEV": watchdog} if watchdog else {}
     problems = change_file(nodes, SETTINGS, partial(with_settings, values=values))
-    _tell_failures(session, problems, f"{SETTINGS} is not changed")
+    _tell_failures(session, problems, f"{SETTINGS} could not be updated")
     for ran in put_file(nodes, str(sbd_unit.DROP_IN), sbd_unit.TEXTS[_engine()].encode(), 0o644, _SERVICE_S_MAX):
         if ran.code:
             session.warning(f"{ran.node}: {sbd_unit.DROP_IN} could not be written: {why(ran)}")
     _let_start(session, nodes, sbd_unit.REQUIRED)
-    session.info(f"sbd uses {', '.join(disks)} from the next start of each node on: {_restart()}")
-    session.info("'crm sbd status' says then whether all is well, and what comes next")
+    session.info(f"sbd will use {', '.join(disks)} after each node is restarted: {_restart()}")
+    session.info("then run 'crm sbd status' to check the result and see the next step")
     if len(disks) == 1:
         # Only with Pacemaker does sbd check the cluster's health before it resets a node that lost its disks.
-        session.warning(f"all nodes reset themselves when {disks[0]} fails: with three disks one may be lost")
+        session.warning(f"if {disks[0]} fails, all nodes reset themselves: use three disks to tolerate the loss of one")
 
 
 def _check_disks(nodes: list[str], before: list[str], disks: list[str]) -> None:
     """Raise CommandError if the disks are unusable or would replace all current disks at once."""
     if not 0 < len(disks) <= DISKS_MAX:
-        raise CommandError(f"sbd takes one to {DISKS_MAX} disks: 'crm sbd device add DISK' gives it one")
+        raise CommandError(f"sbd requires 1 to {DISKS_MAX} disks: run 'crm sbd device add DISK' to add one")
     if before and not set(before) & set(disks):
-        text = "add the new disk, start every node again, then remove the old one"
-        raise CommandError(f"one of {', '.join(before)} has to stay, or nobody could be fenced meanwhile: {text}")
+        text = "add the new disk, restart every node, then remove the old disk"
+        raise CommandError(
+            f"at least one of {', '.join(before)} must remain, or no node could be fenced during the change: {text}"
+        )
     for disk in disks:
         if missing := [ran.node for ran in run_on(nodes, ["test", "-b", _path(disk)], _SERVICE_S_MAX) if ran.code]:
             raise CommandError(f"{disk} is not a disk on {', '.join(missing)}: it needs the same name on every node")
@@ -319,19 +326,24 @@ def _check_watchdogs(watchers: list[SbdDaemon], wanted: str) -> None:
     for watcher in watchers:
         path = wanted or watcher.settings.get("SBD_WATCHDOG_DEV") or "/dev/watchdog"
         if path != "/dev/null" and run_on([watcher.node], ["test", "-c", path], _SERVICE_S_MAX)[0].code:
-            text = "'modprobe softdog' makes one where the machine has none, a file in /etc/modules-load.d keeps it"
+            text = (
+                "if the machine has no hardware watchdog, run 'modprobe softdog' and list the module in "
+                "/etc/modules-load.d"
+            )
             raise CommandError(f"there is no watchdog {path} on {watcher.node}: {text}")
 
 
 def _ask(session: ShellSession, watchers: list[SbdDaemon], fresh: list[str]) -> None:
     """Ask before initialising disks. Raise CommandError if they are in use or the user declines."""
     if used := [watcher.node for watcher in watchers if set(watcher.watched) & set(fresh)]:
-        text = f"sbd watches {', '.join(fresh)} on {', '.join(used)} and may reset the node when it is written anew"
+        text = f"sbd watches {', '.join(fresh)} on {', '.join(used)}, and may reset a node if the disk is reinitialised"
         raise CommandError(f"{text}: stop all nodes first with 'systemctl stop {_engine()}'")
-    question = f"All that is on {', '.join(fresh)} will be lost. Go on?"
+    question = f"All data on {', '.join(fresh)} will be lost. Continue?"
     has_person(session)
     if fresh and not session.dry_run and not session.confirm(question):
-        raise CommandError(f"nothing was changed: all that is on {', '.join(fresh)} would be lost; say yes, or use -y")
+        raise CommandError(
+            f"nothing was changed: all data on {', '.join(fresh)} would be lost; confirm at the prompt, or use -y"
+        )
 
 
 def _let_fencing_wait(session: ShellSession, wait: int) -> None:
@@ -346,7 +358,7 @@ def _let_fencing_wait(session: ShellSession, wait: int) -> None:
 
     if hasty:
         edit(session.backend, change, session.force)
-        session.info(f"{', '.join(hasty)} waits {patience_for(wait)} s for a message now (power_timeout)")
+        session.info(f"power_timeout of {', '.join(hasty)} was raised to {patience_for(wait)} s")
 
 
 def _fence_through_fewer(session: ShellSession, disks: list[str]) -> None:
@@ -357,8 +369,8 @@ def _fence_through_fewer(session: ShellSession, disks: list[str]) -> None:
             kept = [disk for disk in written if disk in disks]
             if not kept:
                 # The nodes may not watch the new disks yet, so a message written there would reset no node.
-                text = f"'crm sbd status' says when it can use {', '.join(disks)}, and how"
-                raise CommandError(f"'{name}' fences through no other disk: {text}")
+                text = f"run 'crm sbd status' to see when and how to add {', '.join(disks)} to it"
+                raise CommandError(f"fence device '{name}' would have no disk left: {text}")
             copy.set_value(f"{name}.devices", ",".join(kept))
 
     edit(session.backend, change, session.force)
@@ -375,7 +387,7 @@ def _tell_failures(session: ShellSession, problems: dict[str, str], text: str) -
     for node, problem in problems.items():
         session.error(f"{node}: {problem}")
     if problems:
-        raise CommandError(f"{text} on {', '.join(problems)}: enter the same command again once that is put right")
+        raise CommandError(f"{text} on {', '.join(problems)}: fix the problem and repeat the command")
 
 
 def purge(session: ShellSession, arguments: list[str]) -> None:
@@ -385,16 +397,19 @@ def purge(session: ShellSession, arguments: list[str]) -> None:
         session.out(f"{', '.join(fencing) or 'no resource'} would be deleted, and sbd would use no disk")
         return
     has_person(session)
-    if not session.confirm("Fence through disks no more, on any node?"):
-        raise CommandError("nothing was changed: say yes, or use -y")
+    if not session.confirm("Disable SBD fencing on all nodes?"):
+        raise CommandError("nothing was changed: confirm at the prompt, or use -y")
     # Delete the fence devices before the nodes stop watching the disks.
     edit(session.backend, lambda copy: copy.delete(fencing, force=True) if fencing else None, session.force)
     if fencing:
-        session.info(f"deleted: {', '.join(fencing)}; without another fencing device a lost node is not recovered from")
+        session.info(
+            f"deleted: {', '.join(fencing)}; without another fence device, the resources of a failed node "
+            "cannot fail over"
+        )
     problems = change_file(nodes, SETTINGS, partial(with_settings, values={"SBD_DEVICE": ""}))
-    _tell_failures(session, problems, f"{SETTINGS} still names disks")
+    _tell_failures(session, problems, f"{SETTINGS} still lists disks")
     _let_start(session, nodes, ["disable", "sbd.service"])
-    session.info(f"sbd ends with the next stop of each node: {_restart()}")
+    session.info(f"sbd keeps running until each node is stopped: {_restart()}")
 
 
 # --- completion
@@ -402,7 +417,7 @@ def purge(session: ShellSession, arguments: list[str]) -> None:
 
 def _complete_device(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     if not before:
-        return [Completion("add", "use a further disk"), Completion("remove", "use a disk no longer")]
+        return [Completion("add", "add a disk"), Completion("remove", "remove a disk")]
     if before[0] == "remove":
         return [Completion(disk) for disk in _configured(look(_nodes(session))) if disk not in before]
     return source(session, "file")
@@ -413,7 +428,7 @@ def _complete_configure(session: ShellSession, before: list[str], text: str) -> 
         return [Completion(part, about) for part, about in _PARTS.items() if part not in before]
     given = {word.partition("=")[0] for word in before} - {_DISK}
     found = [Completion(f"{name}=", about, is_begun=True) for name, about in _HELP.items() if name not in given]
-    return found if before else [Completion("show", "show it"), *found]
+    return found if before else [Completion("show", "show the SBD configuration"), *found]
 
 
 def _about() -> str:
@@ -444,16 +459,16 @@ def _about_configure() -> str:
 
 LEVEL = Level(
     name="sbd",
-    summary="fencing through shared disks",
+    summary="manage SBD (fencing through shared disks)",
     commands=commands(
-        Command("status", status, "status", "who watches which disk, and whether fencing works", maximum=0,
+        Command("status", status, "status", "show the SBD disks and check that fencing is reliable", maximum=0,
                 more=_about),
-        Command("device", device, "device {add|remove} DISK…", "use further disks, or some no longer", minimum=2,
+        Command("device", device, "device {add|remove} DISK…", "add or remove SBD disks", minimum=2,
                 changes=True, complete=_complete_device, more=_about,
                 example="device add /dev/disk/by-id/scsi-1-part1"),
-        Command("configure", configure, "configure show [PART…] | NAME=VALUE…", "disks, timeouts and the watchdog",
+        Command("configure", configure, "configure show [PART…] | NAME=VALUE…", "show or set the disks, timeouts and watchdog",
                 minimum=1, changes=True, complete=_complete_configure, more=_about_configure,
                 example="configure watchdog-timeout=15 msgwait-timeout=30"),
-        Command("purge", purge, "purge", "end fencing through disks", maximum=0, changes=True),
+        Command("purge", purge, "purge", "disable SBD fencing", maximum=0, changes=True),
     ),
 )  # fmt: skip

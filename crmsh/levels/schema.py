@@ -26,14 +26,14 @@ def upgrade(session: ShellSession, arguments: list[str]) -> None:
     if arguments not in ([], ["force"]):
         raise CommandError("usage: upgrade [force]")
     if session.has_copy and session.copy.changed:
-        raise CommandError("there are changes that were not written: use 'commit' or 'refresh' first")
+        raise CommandError("changes are pending: run 'commit' or 'refresh' first")
     result, claim = _preview(session)
     for report in (*result.changes, *result.failures):
         session.warning(report.at(0).sentence())
     if not result.version:
         raise CommandError(f"the configuration is not valid, and cannot be upgraded from {claim or 'no schema'}")
     if result.version == claim:
-        session.info(f"the schema stays {claim}: there is none that is newer for this configuration")
+        session.info(f"the schema stays {claim}: no newer schema is available for this configuration")
         return
     if not arguments and not session.confirm(f"Upgrade the configuration from {claim} to {result.version}?"):
         raise CommandError(f"not upgraded from {claim} to {result.version}: use 'upgrade force'")

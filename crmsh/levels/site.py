@@ -13,9 +13,9 @@ from manage.tickets import SWITCHES, TicketAttributes, tickets
 
 _VERBS = (*SWITCHES, "show", "time", "delete")
 _QUESTIONS = {
-    "grant": "Is '{}' granted to no other site, so that it can be granted here?",
-    "revoke": "Resources that need '{}' are given up as their loss-policy says. Revoke it?",
-    "delete": "All that this site knows of '{}' is lost. Delete it?",
+    "grant": "Granting '{}' to two sites runs its resources twice. Have you verified that no other site holds it?",
+    "revoke": "Revoking '{}' applies the loss-policy to the resources that depend on it. Continue?",
+    "delete": "This deletes all state of ticket '{}' at this site. Continue?",
 }
 """The confirmation prompt of each action. --force skips it."""
 
@@ -50,15 +50,15 @@ def ticket(session: ShellSession, arguments: list[str]) -> None:
         change_ticket(session.backend, root, name, {attribute: value}, [], force=force)
         if verb == "grant" and name in (known := tickets(root)) and known[name].standby:
             session.warning(
-                f"'{name}' is granted, but in standby: what depends on it stays down until "
-                f"'crm site ticket activate {name}'"
+                f"'{name}' is granted but in standby: its resources stay stopped until you run 'crm site "
+                f"ticket activate {name}'"
             )
 
 
 def _known(root: Element, name: str) -> TicketAttributes:
     found = tickets(root)
     if name not in found:
-        raise CommandError(f"this site knows no ticket '{name}'{did_you_mean(name, list(found))}")
+        raise CommandError(f"this site has no ticket '{name}'{did_you_mean(name, list(found))}")
     return found[name]
 
 
@@ -70,10 +70,10 @@ def _complete(session: ShellSession, before: list[str], text: str) -> list[Compl
 
 LEVEL = Level(
     name="site",
-    summary="tickets of clusters at several sites",
+    summary="manage the tickets of a multi-site cluster",
     commands=commands(
         Command("ticket", ticket, f"ticket {{{'|'.join(_VERBS)}}} TICKET [--force]",
-                "grant, revoke, show or forget a ticket", minimum=2, maximum=3, changes=True,
+                "grant, revoke, show or delete a ticket", minimum=2, maximum=3, changes=True,
                 complete=_complete, example="ticket standby db-owner"),
     ),
 )  # fmt: skip

@@ -25,7 +25,7 @@ def _file(session: ShellSession, arguments: list[str]) -> Path:
     """Return the file of the named or currently selected configuration. Raise CommandError if there is none."""
     name = arguments[0] if arguments else session.template
     if not name:
-        raise CommandError("name a configuration, or take one with 'load' first")
+        raise CommandError("specify a configuration, or select one with 'load' first")
     with refused(name):
         path = path_of(name)
     if not path.is_file():
@@ -47,7 +47,7 @@ def new(session: ShellSession, arguments: list[str]) -> None:
     try:
         make_directory(path.parent, 0o700)
     except OSError as error:
-        raise CommandError(f"cannot make {path.parent}: {error.strerror}") from None
+        raise CommandError(f"cannot create {path.parent}: {error.strerror}") from None
     write_whole(path, text.encode(), 0o600)
     session.template = name
 
@@ -112,27 +112,27 @@ def _complete_new(session: ShellSession, before: list[str], text: str) -> list[C
         return []
     if "params" in before:
         return complete_parameters(session, before[1:], text)
-    return [*source(session, "wizard"), Completion("params", "values follow")]
+    return [*source(session, "wizard"), Completion("params", "parameter values follow")]
 
 
 LEVEL = Level(
     name="template",
-    summary="parameters of wizards, kept in files",
+    summary="save, edit and apply wizard parameters",
     commands=commands(
-        Command("new", new, "new CONFIG WIZARD… [params NAME=VALUE…]", "keep the parameters of wizards under a name",
+        Command("new", new, "new CONFIG WIZARD… [params NAME=VALUE…]", "create a saved configuration from wizards",
                 minimum=2, complete=_complete_new, example="new shop apache params virtual-ip:ip=192.0.2.10"),
-        Command("load", load, "load CONFIG", "take one: the other commands are about it then", minimum=1, maximum=1,
+        Command("load", load, "load CONFIG", "select a saved configuration", minimum=1, maximum=1,
                 complete=_complete, example="load shop"),
-        Command("edit", edit, "edit [CONFIG]", "fill in the parameters in an editor", maximum=1, complete=_complete,
+        Command("edit", edit, "edit [CONFIG]", "edit the parameters of a saved configuration", maximum=1, complete=_complete,
                 example="edit shop"),
-        Command("show", show, "show [CONFIG]", "the configuration that comes of it", maximum=1, complete=_complete,
+        Command("show", show, "show [CONFIG]", "show the objects that a saved configuration generates", maximum=1, complete=_complete,
                 example="show shop"),
         Command("apply", apply, "apply [update|replace] [CONFIG]",
-                "take it into the configuration: beside what is there (update), or in its place", maximum=2,
+                "apply a saved configuration to the cluster", maximum=2,
                 complete=_complete, example="apply shop"),
-        Command("list", list_names, "list [templates]", "the wizards, and what is kept", maximum=1,
+        Command("list", list_names, "list [templates]", "list the wizards and saved configurations", maximum=1,
                 arguments=("templates",), example="list"),
-        Command("delete", delete, "delete CONFIG [force]", "remove what is kept under a name", minimum=1, maximum=2,
+        Command("delete", delete, "delete CONFIG [force]", "delete a saved configuration", minimum=1, maximum=2,
                 complete=_complete, example="delete shop"),
     ),
     on_leave=leave,

@@ -37,7 +37,7 @@ def followed(session: ShellSession, *, acts: bool) -> Iterator[None]:
     if session.wait and session.backend.live:
         waiting.wait_until_idle(session.backend, partial(_tell_progress, session))
         if before is not None and _tell_outcome(session, before) and acts:
-            raise CommandError("it did not go as foretold")
+            raise CommandError("the change was applied, but failures occurred: run 'crm status' for details")
     elif before is not None and len(before.data) <= TOLD_BYTES_MAX:
         with suppress(Failure, CibError):  # the command has succeeded, and this report is optional
             _glance(session, before)
@@ -51,7 +51,7 @@ def _glance(session: ShellSession, before: Before) -> None:
         session.backend.client().wait_idle(GLANCE_MS)
     except (ClientError, Failure):
         if plans:
-            session.info("it is still at work: 'crm status' says how far it is; with -w a command waits for the end")
+            session.info("the cluster is still working: run 'crm status' to see the progress, or use -w to wait for it")
         return
     _tell_outcome(session, before)
 

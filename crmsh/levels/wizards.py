@@ -29,7 +29,7 @@ _LONGEST_DIALOG = 5
 def list_wizards(session: ShellSession, arguments: list[str]) -> None:
     """List the wizards, with or without their summaries."""
     if arguments not in ([], ["all"], ["names"]):
-        raise CommandError(f"list: expected nothing, 'all' or 'names', not '{arguments[0]}'")
+        raise CommandError(f"list: expected no argument, 'all' or 'names', not '{arguments[0]}'")
     session.out("\n".join(names()) if arguments == ["names"] else list_text())
 
 
@@ -70,7 +70,7 @@ def refused(name: str) -> Iterator[None]:
         if len(error.problems) == 1:
             raise CommandError(f"{name}: {error.problems[0]}") from None
         lines = tuple(f"  {problem}" for problem in error.problems)
-        raise CommandError(f"{name}: {len(lines)} parameters are wrong", lines) from None
+        raise CommandError(f"{name}: {len(lines)} parameters are invalid", lines) from None
 
 
 def verify(session: ShellSession, arguments: list[str]) -> None:
@@ -100,12 +100,12 @@ def run(session: ShellSession, arguments: list[str]) -> None:
     try:
         text = prepare(session, wizard, given)
         if report_problems(session, since_base=True) and not force:
-            raise CommandError("nothing was configured: put the errors right, or use force")
+            raise CommandError("nothing was configured: fix the errors, or use force")
         if session.interactive and not session.dry_run:
             session.out(f"{text}{_effects(session)}")
             if wizard.preparations:
-                session.info(f"the nodes have to be prepared: 'crm script show {wizard.name}' says how")
-            if not session.confirm("Configure this?"):
+                session.info(f"the nodes must be prepared first: run 'crm script show {wizard.name}' for the steps")
+            if not session.confirm("Commit this configuration?"):
                 session.info("nothing was configured")
                 return
         made = _made(session)
@@ -125,7 +125,7 @@ def _ask_for_missing(session: ShellSession, wizard: Wizard, given: dict[str, str
     missing = [s for s in slots(wizard) if s.required and is_wanted(s, given) and not given.get(s.name)]
     if not missing or not has_person(session):
         return given
-    session.info(f"{wizard.summary}. An empty answer ends the wizard.")
+    session.info(f"{wizard.summary}. An empty answer cancels the wizard.")
     answers = {**given, **{slot.name: _answer(session, slot) for slot in missing}}
     for part in wizard.includes:
         asked = [s for s in slots(wizard) if s.part is part and s.required and not is_wanted(s, answers)]
@@ -136,7 +136,7 @@ def _ask_for_missing(session: ShellSession, wizard: Wizard, given: dict[str, str
 
 def _answer(session: ShellSession, slot: NamedParameter, *, may_be_empty: bool = False) -> str:
     assert session.ask is not None
-    example = f", as {slot.parameter.example}" if slot.parameter.example else ""
+    example = f", for example {slot.parameter.example}" if slot.parameter.example else ""
     for _ in range(_LONGEST_DIALOG):
         text = session.ask(f"{slot.parameter.summary}{example}{' (empty: none)' if may_be_empty else ''}: ").strip()
         if not text and may_be_empty:
@@ -167,7 +167,7 @@ def _request(text: str) -> list[Any]:
     try:
         request = json.loads(text)
     except ValueError as error:
-        raise CommandError(f"this is no JSON: {error}; {expected}") from None
+        raise CommandError(f"invalid JSON: {error}; {expected}") from None
     match request:
         case ["list"] | ["show", str()]:
             return [*request]
@@ -231,20 +231,20 @@ def _known(session: ShellSession, slot: NamedParameter) -> list[str]:
 
 LEVEL = Level(
     name="script",
-    summary="wizards: parameters in, a checked configuration out",
+    summary="configure common services with wizards",
     commands=commands(
-        Command("list", list_wizards, "list [all|names]", "the wizards", maximum=1, arguments=("all|names",),
+        Command("list", list_wizards, "list [all|names]", "list the wizards", maximum=1, arguments=("all|names",),
                 example="list"),
         Command("show", show, "show NAME [PARAMETER=VALUE…]",
-                "what a wizard is for, what it asks for, and how nodes are prepared", minimum=1,
+                "describe a wizard, its parameters and its prerequisites", minimum=1,
                 complete=complete_parameters, example="show virtual-ip"),
         Command("verify", verify, "verify NAME [PARAMETER=VALUE…]",
-                "what would be configured, what is wrong with it, what the cluster would do", minimum=1,
+                "preview a wizard's configuration and its effects", minimum=1,
                 complete=complete_parameters, example="verify virtual-ip id=vip ip=192.0.2.10"),
         Command("run", run, "run NAME [PARAMETER=VALUE…] [force]",
-                "configure it as one change; on a terminal it asks for what is missing", minimum=1, changes=True,
+                "run a wizard and commit its configuration", minimum=1, changes=True,
                 complete=complete_parameters, example="run apache id=web virtual-ip:ip=192.0.2.10"),
-        Command("json", answer_json, "json '[COMMAND, NAME, {PARAMETERS}]'", "the same for programs", minimum=1,
+        Command("json", answer_json, "json '[COMMAND, NAME, {PARAMETERS}]'", "run a wizard command with JSON input and output", minimum=1,
                 maximum=1, example="json '[\"show\", \"apache\"]'"),
     ),
 )  # fmt: skip

@@ -63,7 +63,7 @@ def _files(session: ShellSession) -> list[Completion]:
 
 def _documents(session: ShellSession) -> list[Completion]:
     words = (Completion(word, text) for word, text in ON_NODE.items())
-    return [*words, *_files(session), *(Completion(f"shadow:{name}", "shadow copy") for name in shadow_names())]
+    return [*words, *_files(session), *(Completion(f"shadow:{name}", "shadow CIB") for name in shadow_names())]
 
 
 def _wizards(session: ShellSession) -> list[Completion]:

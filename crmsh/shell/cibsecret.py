@@ -20,20 +20,20 @@ from manage.ground.options import Option, UsageError
 
 TOOL = Tool(
     "cibsecret",
-    "keep values of parameters in files of the nodes, out of the CIB",
-    (Option("no-cib", ("-C",), "set, get, check and delete: change the files alone, not the CIB"),),
+    "store sensitive parameter values outside the CIB",
+    (Option("no-cib", ("-C",), "with set, get, check and delete: use only the secret files, not the CIB"),),
     usage="[-C] COMMAND [RSC PARAM [VALUE]]",
     formats=("text",),
     words=True,
     notes="""
 Commands:
-  set RSC PARAM [VALUE]    put a value on all nodes; it asks for one that is not given, which nobody else can see then
-  get RSC PARAM            print the value that this node has
-  check RSC PARAM          compare all nodes; exit code 104: they differ
-  stash RSC PARAM          move the value that the CIB has into the files
-  unstash RSC PARAM        move it back
-  delete RSC PARAM         remove the parameter and its files
-  sync                     give all nodes the values that this one has
+  set RSC PARAM [VALUE]    store a secret on all nodes; omit VALUE to be prompted, which is safer
+  get RSC PARAM            print the value stored on this node
+  check RSC PARAM          compare the value on all nodes; exit with status 104 if it differs
+  stash RSC PARAM          move the value from the CIB to the secret files
+  unstash RSC PARAM        move the value back to the CIB
+  delete RSC PARAM         delete the parameter and its secret files
+  sync                     copy this node's secrets to all nodes
 """,
 )
 _TAG = "instance_attributes"
@@ -86,15 +86,15 @@ def _refuse(command: str, of: Secret, known: str | None, value: list[str]) -> No
     """Raise Failure if the command conflicts with the parameter's current value in the CIB."""
     what = f"parameter '{of.name}' of '{of.resource}'"
     if command in ("get", "check") and known != MARK:
-        raise Failure(exit_codes.CONFIG, f"{what} is not kept in files")
+        raise Failure(exit_codes.CONFIG, f"{what} is not stored as a secret")
     if command == "set" and known not in (None, "", MARK, *value):
-        raise Failure(exit_codes.CONFIG, f"the CIB has another value for {what}: delete or stash that first")
+        raise Failure(exit_codes.CONFIG, f"the CIB has a different value for {what}: delete or stash it first")
     if command == "unstash" and known != MARK:
-        raise Failure(exit_codes.NO_SUCH, f"{what} is not kept in files")
+        raise Failure(exit_codes.NO_SUCH, f"{what} is not stored as a secret")
     if command == "stash" and not known:
         raise Failure(exit_codes.NO_SUCH, f"{what} has no value")
     if command == "stash" and known == MARK:
-        raise Failure(exit_codes.EXISTS, f"{what} is kept in files already")
+        raise Failure(exit_codes.EXISTS, f"{what} is already stored as a secret")
 
 
 def _without_cib(call: ToolCall, command: str, of: Secret, value: list[str], nodes: list[str]) -> int:
@@ -107,7 +107,7 @@ def _without_cib(call: ToolCall, command: str, of: Secret, value: list[str], nod
         return _tell(of.remove(nodes))
     if command == "set" and value:
         return _tell(of.write(value[0], nodes))
-    raise UsageError("-C goes with set and a value, get, check and delete")
+    raise UsageError("-C can be used only with get, check, delete, or set with a value")
 
 
 def _check(of: Secret, nodes: list[str]) -> int:
