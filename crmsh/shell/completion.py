@@ -1,6 +1,6 @@
-"""What can follow in a line: names of levels and commands, ids, agents, parameters, values.
+"""Tab completion of levels, commands, ids, agents, parameters and values.
 
-Configuration lines ask the grammar what it accepts; everything else is in the tables of the levels.
+Object definitions are completed from the grammar, and commands from the tables of the levels.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from manage.language.words import Word, split_words
 
 
 def complete_line(session: ShellSession, line: str) -> list[Completion]:
-    """The candidates for the last word of a line that begin as it does: what is required first, else sorted."""
+    """Return the sorted completions for the last word of a line, with required parameters first."""
     words = split_words(line, partial=True)
     current = words.pop() if words and not line[-1:].isspace() else Word("", len(line), len(line))
     try:
@@ -24,7 +24,7 @@ def complete_line(session: ShellSession, line: str) -> list[Completion]:
     except Failure:
         found = []
     fitting = {c.text: c for c in found if c.text.startswith(current.text) and c.text}
-    # Without the sign, so that `interval=` comes before `interval-origin=`.
+    # Ignore the `=` when sorting, so that `interval=` comes before `interval-origin=`.
     return sorted(fitting.values(), key=lambda c: (not c.help.startswith(REQUIRED), c.text.removesuffix("="), c.text))
 
 
@@ -43,7 +43,7 @@ def _candidates(session: ShellSession, words: list[Word], current: Word) -> list
 
 
 def _everywhere_candidates(session: ShellSession, name: str, words: list[str]) -> list[Completion]:
-    """What `help` has pages for, and where `cd` can go."""
+    """Return the completions for the arguments of `help` and `cd`."""
     if name == "cd":
         above = [Completion("..", "one level up"), Completion("/", "the top"), Completion("-", "where one was before")]
         return [] if words else above + [Completion(below, "level") for below in session.path[-1].below]

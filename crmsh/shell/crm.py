@@ -1,4 +1,4 @@
-"""`crm`: the cluster's shell; one command, a file or standard input of commands, or the prompt."""
+"""The entry point of `crm`. It runs one command, a script, or the interactive prompt."""
 
 from __future__ import annotations
 
@@ -58,14 +58,14 @@ OPTIONS = (
     Option("help", ("-h", "--help"), "this text"),
 )
 CRMSH_VERSION = "5.0.0"
-"""The release whose commands these are: scripts look for `crm X.Y.Z`."""
+"""The crmsh release that this shell is compatible with. Scripts look for `crm X.Y.Z` in the version output."""
 _LEAVING_THE_CIB = ("archives", "cibstatus", "commit", "delete", "diff", "divergences", "help", "list")
-"""Commands of the level cib after which the same CIB is in use, whether they fail or not."""
+"""Commands of the `cib` level that never switch to another CIB."""
 DISPLAYS = ("plain", "color", "color-always", "uppercase")
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the shell; returns 0 when all went well, 1 when a command failed, 2 for a wrong command line."""
+    """Run the shell. Return 0 on success, 1 if a command failed, or 2 for an invalid command line."""
     arguments = sys.argv[1:] if argv is None else argv
     own, words = _split(arguments)
     try:
@@ -108,7 +108,7 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
-    """What the command line asks for."""
+    """Run the start-up file, then the script, command or prompt that the command line selects."""
     if _has_edits():
         for sentence in edited_texts.interrupted(session.obscured):
             session.info(sentence)
@@ -124,7 +124,7 @@ def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
 
 
 def _has_edits() -> bool:
-    """Whether texts are being edited, or were left by a shell that was killed; at most starts there are none."""
+    """Return whether any editor directories exist, from a running shell or a killed one. This is a cheap pre-check."""
     try:
         return any(name.startswith(EDIT_PREFIX) for name in os.listdir(place_of_edits()))
     except OSError:
@@ -132,14 +132,14 @@ def _has_edits() -> bool:
 
 
 def _cache() -> str:
-    """Where the user's own cache is; empty where he has no home."""
+    """Return the shell's cache directory, or "" if the user has no home directory."""
     home = os.environ.get("HOME")
     cache = os.environ.get("XDG_CACHE_HOME") or (f"{home}/.cache" if home else "")
     return f"{cache}/crm" if cache else ""
 
 
 def _open_session(given: Parsed) -> ShellSession:
-    """The session at the root level, as the command line and the files of preferences want it. Raises UsageError."""
+    """Create a session from the command line and the saved preferences. Raise UsageError for an invalid option."""
     display = given.get("display")
     if display and display not in DISPLAYS:
         raise UsageError(f"unknown display '{display}': expected {', '.join(DISPLAYS)}")
@@ -175,7 +175,7 @@ def _open_session(given: Parsed) -> ShellSession:
 
 
 def _line_to_complete(value: str, words: list[str]) -> str:
-    """The line up to the cursor, as bash has it: with the name of the command, which is left out; or a line alone."""
+    """Return the text to complete: bash's line up to the cursor without the program name, or else `value` itself."""
     if not words or not is_number(value):
         return value
     command, _, rest = words[0][: int(value)].partition(" ")
@@ -183,9 +183,9 @@ def _line_to_complete(value: str, words: list[str]) -> str:
 
 
 def _run_start_file(session: ShellSession) -> bool:
-    """The commands that somebody wants at each start. What fails in them is told, and is no failure of this run.
+    """Run the user's `rc` file. Its errors are reported, but do not affect the exit status.
 
-    Returns False where they were to choose a shadow copy, and could not.
+    Return False if the file failed to select a shadow CIB.
     """
     path = os.path.join(directory(), "rc")
     if os.path.exists(path):
@@ -198,7 +198,7 @@ def _run_start_file(session: ShellSession) -> bool:
 
 
 def _split(arguments: list[str]) -> tuple[list[str], list[str]]:
-    """The shell's own options, and the words of the command: from the first word that is no option."""
+    """Split the arguments into the shell's own options and the command, which starts at the first non-option."""
     with_value = {name for option in OPTIONS if option.value == REQUIRED for name in option.names}
     at = 0
     while at < len(arguments) and arguments[at].startswith("-") and len(arguments[at]) > 1:
@@ -209,7 +209,7 @@ def _split(arguments: list[str]) -> tuple[list[str], list[str]]:
 
 
 def _run_words(session: ShellSession, words: list[str]) -> int:
-    """One command from the command line; the name of a level alone starts the prompt there."""
+    """Run the command given on the command line. A level name alone starts the prompt at that level."""
     answers = []
     while len(words) > 1 and words[-1] in ANSWERS:
         answers.append(words.pop())
@@ -228,7 +228,7 @@ def _run_words(session: ShellSession, words: list[str]) -> int:
 
 
 def _line_of(session: ShellSession, words: list[str]) -> str:
-    """The line that the words of a command line make; without add-quotes it is split again at all blanks."""
+    """Join command-line arguments into one line, quoting them unless add-quotes is off."""
     return " ".join(words if session.preferences.get("add-quotes") == "no" else map(quote, words))
 
 
@@ -248,7 +248,7 @@ def _run_file(session: ShellSession, name: str, words: list[str]) -> int:
 
 
 def _run_stream(session: ShellSession, text: str) -> int:
-    """Commands, one a line; a failed one does not stop the rest, unless that would go to another CIB than meant."""
+    """Run a script line by line. Continue after errors, except after a failure to select a CIB."""
     echo = _Echo(session, text.splitlines() if session.echo else [])
     try:
         for number, line in logical_lines(text.removeprefix("\ufeff")):
@@ -268,7 +268,7 @@ def _run_stream(session: ShellSession, text: str) -> int:
 
 
 def _chooses_cib(session: ShellSession, line: str) -> bool:
-    """Whether a line, however it is mistyped, may have been meant to say which CIB the following ones work on."""
+    """Return whether a line, even if mistyped, may have been intended to select a CIB."""
     words = line.split()
     if words and "configure".startswith(words[0]):
         words.pop(0)
@@ -282,13 +282,13 @@ def _chooses_cib(session: ShellSession, line: str) -> bool:
 
 
 class _Echo:
-    """Writes the lines of a file as they are read (-R), which is how transcripts are made."""
+    """Echoes the lines of a script as they are run (-R), to produce a transcript."""
 
     def __init__(self, session: ShellSession, lines: list[str]) -> None:
         self._session, self._lines, self._written = session, lines, 0
 
     def up_to(self, number: int) -> None:
-        """Write all up to this line and those that continue it."""
+        """Echo the script up to line `number`, including its continuation lines."""
         while self._written < len(self._lines):
             line = self._lines[self._written]
             self._session.out_stream.write(f".INP: {line}\n")
@@ -298,13 +298,13 @@ class _Echo:
 
 
 def _run_prompt(session: ShellSession) -> int:
-    """The prompt, whose module takes longer to load than most commands take."""
+    """Run the interactive prompt. Its module is slow to import, so it is loaded only here."""
     session.interactive = True
     return interactive.run_prompt(session)
 
 
 def _broken_pipe() -> int:
-    """The reader of our output went away: say nothing, not even at the interpreter's end."""
+    """Redirect a broken standard output to /dev/null, so that the flush at exit is silent, and return 1."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
     return 1
 

@@ -1,4 +1,4 @@
-"""`crm_report`: `crm report` with the options of Pacemaker's own tool, as sosreport calls it."""
+"""`crm_report`: `crm report` with the options of Pacemaker's tool, which sosreport uses."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from crmsh.shell import crm
 from manage.ground.options import REQUIRED, Option, UsageError
 
 _SAME = {"from": "-f", "to": "-t", "nodes": "-n", "log": "-E", "pattern": "-p", "looked-for": "-L", "user": "-u"}
-"""What `crm report` calls options that have a value."""
+"""The `crm report` equivalents of the options that take a value."""
 TOOL = Tool(
     "crm_report",
     "collect what is needed to find out what went wrong",

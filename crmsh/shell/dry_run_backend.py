@@ -18,7 +18,7 @@ from manage.comparison import configuration_differences
 from manage.configuration.plan import announced, steps_of
 
 CONTEXT = 1
-"""So many equal lines are shown around what would change."""
+"""The number of context lines in the diff."""
 
 
 def unsupported() -> BackendError:
@@ -33,7 +33,7 @@ class DryRunBackend(Backend):
     is_dry_run = True
 
     def __init__(self, backend: Backend) -> None:
-        """Nothing is read before it is needed: some commands are for a machine that has no cluster yet."""
+        """Wrap `backend` without reading it yet, because some commands run on a machine that has no cluster."""
         self.name, self.live = backend.name, backend.live
         self.real = backend
         self._writes: list[Write] = []
@@ -47,7 +47,7 @@ class DryRunBackend(Backend):
         return self.parsed()
 
     def read(self) -> bytes:
-        """The document with all that was tried. Raises BackendError where there is nothing to read."""
+        """Return the CIB with all simulated writes applied. Raise BackendError if it cannot be read."""
         return self.real.read() if self._after is None else self._after
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
@@ -98,7 +98,7 @@ class DryRunBackend(Backend):
 
 
 def effects(before: bytes, after: bytes) -> list[str]:
-    """What the cluster would do after a change that it would not do before it, and what it would no longer do."""
+    """Describe the actions that a change adds to or removes from the cluster's plan."""
     plan, known = steps_of(after), steps_of(before)
     found = [announced(step) for step in plan if step not in known]
     found += [f"no longer: {step.text}" for step in known if step not in plan]

@@ -1,7 +1,7 @@
-"""Texts that somebody changes in an editor: secrets are among them, so that only this user ever reads them.
+"""Temporary files for editing the configuration. They may contain secrets, so only the user can read them.
 
-Each is in a directory of its own, with whatever the editor puts beside it, and goes with that. Work that was
-interrupted is kept with its secrets masked: loaded again, a masked value stays what it is.
+Each file has its own directory, which is removed together with the editor's swap and backup files. An interrupted edit
+is saved with its secrets masked. Loading it again leaves the masked values unchanged.
 """
 
 from __future__ import annotations
@@ -26,7 +26,10 @@ _TEXT, _DIGEST = "crm-edit.crm", "before"
 
 
 def _usable_place() -> str | None:
-    """None, for the system's place: this user has no home, or it is another's, as with sudo, who could look in."""
+    """Return the user's cache directory, or None to use the system's temporary directory.
+
+    The cache is unsafe if it belongs to another user, as can happen with sudo.
+    """
     place = place_of_edits()
     try:
         make_directory(place, 0o700)
@@ -38,9 +41,9 @@ def _usable_place() -> str | None:
 
 @contextmanager
 def text_to_edit(text: str, secrets: tuple[str, ...]) -> Iterator[str]:
-    """A file with a text, while it lasts. `secrets`: patterns of further names whose values are masked when it is kept.
+    """Yield the path of a private temporary file that contains `text`. Raise OSError on failure.
 
-    Raises OSError.
+    `secrets` are additional name patterns to mask if an interrupted edit is saved.
     """
     with WorkingDirectory(_usable_place(), EDIT_PREFIX) as directory:
         path = directory / _TEXT
@@ -56,12 +59,12 @@ def text_to_edit(text: str, secrets: tuple[str, ...]) -> Iterator[str]:
 
 
 def interrupted(secrets: tuple[str, ...]) -> Iterator[str]:
-    """Clear up after shells that were killed while somebody edited; a sentence for each text that was worth keeping."""
+    """Clean up after shells that were killed during an edit, and yield a message for each recovered text."""
     return filter(None, (_rescued(directory, secrets) for directory in abandoned(place_of_edits(), EDIT_PREFIX)))
 
 
 def _rescued(directory: Path, secrets: tuple[str, ...]) -> str:
-    """Keep a text that was changed, and say so; empty where nothing was done to it."""
+    """Save an abandoned edit and return a message about it, or return "" if the text was not changed."""
     try:
         data = (directory / _TEXT).read_bytes()
         if _digest(data) == (directory / _DIGEST).read_text(encoding="ascii"):
@@ -76,7 +79,7 @@ def _digest(data: bytes) -> str:
 
 
 def keep(text: str, secrets: tuple[str, ...]) -> str:
-    """Keep a text that somebody worked on, without its secrets, and say where."""
+    """Save an edited text with its secrets masked, and return a message that gives its path."""
     masking, data = Masking(secrets), text.encode(errors="surrogateescape")
     masked = masking.document(data) if is_xml(data) else masking.text(text).encode(errors="surrogateescape")
     try:

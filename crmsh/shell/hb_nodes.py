@@ -1,4 +1,4 @@
-"""`hb_addnode` and `hb_delnode`: the classic Heartbeat's ways to bring nodes in and to take them out, by the shell.
+"""Classic Heartbeat's `hb_addnode` and `hb_delnode`, implemented with `crm cluster add` and `remove`.
 
 Source: the manual pages hb_addnode(1) and hb_delnode(1).
 """

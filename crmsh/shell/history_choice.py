@@ -1,4 +1,4 @@
-"""Commands of the history level that choose what is looked at."""
+"""`crm history` commands that select the source, time range, nodes and level of detail."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pengine.local_zone import zone_here
 
 
 def source(session: ShellSession, arguments: list[str]) -> None:
-    """Choose where the history is read from, or say where."""
+    """Select the history source, or print the current one."""
     if not arguments:
         session.out(history_of(session).source.name)
         return
@@ -27,7 +27,7 @@ def source(session: ShellSession, arguments: list[str]) -> None:
 
 
 def limit(session: ShellSession, arguments: list[str]) -> None:
-    """Choose the time frame; without words the usual one."""
+    """Set the time range. Without arguments, restore the default."""
     history, now, zone = history_of(session), int(time.time()), zone_here()
     try:
         ends = [parse_time(word, now, zone) if word else None for word in arguments]
@@ -47,19 +47,19 @@ def refresh(session: ShellSession, arguments: list[str]) -> None:
 
 
 def detail(session: ShellSession, arguments: list[str]) -> None:
-    """How much logs show."""
+    """Set the level of detail of log output."""
     if not is_number(arguments[0]):
         raise CommandError(f"'{arguments[0]}' is no level of detail: 0 is what matters, 1 everything")
     history_of(session).detail = int(arguments[0])
 
 
 def setnodes(session: ShellSession, arguments: list[str]) -> None:
-    """Look at some nodes alone."""
+    """Restrict the history to the given nodes."""
     history_of(session).choose_nodes(arguments)
 
 
 def exclude(session: ShellSession, arguments: list[str]) -> None:
-    """Leave lines out of every log."""
+    """Add, show or clear the patterns of log lines to hide."""
     history = history_of(session)
     if not arguments or arguments == ["show"]:
         session.out("\n".join(history.excluded))
@@ -78,7 +78,7 @@ def _expression(text: str) -> re.Pattern[str]:
 
 
 def info(session: ShellSession, arguments: list[str]) -> None:
-    """Say what is looked at and what there is."""
+    """Print the source, the filters, and each node's transitions and log file."""
     history = history_of(session)
     session.out(f"Source: {'the files of this node' if history.source.live else history.source.name}")
     session.out(f"Time frame: {history.frame_text}")
@@ -94,7 +94,7 @@ def info(session: ShellSession, arguments: list[str]) -> None:
 
 
 def saved_session(session: ShellSession, arguments: list[str]) -> None:
-    """Keep what is looked at under a name, go on with it, forget it, or list the names."""
+    """Save, load, delete or list named history sessions."""
     if not arguments:
         session.out("\n".join(saved_names()))
         return

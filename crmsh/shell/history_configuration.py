@@ -1,4 +1,4 @@
-"""Commands of the history level about configurations and states of the past: show, compare, draw."""
+"""`crm history` commands that show, compare and draw past configurations and statuses."""
 
 from __future__ import annotations
 
@@ -30,18 +30,18 @@ def _texts(session: ShellSession, words: list[str], status: bool) -> list[str]:
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:
-    """Show the configuration, or what ran where, before a transition."""
+    """Show the configuration or status before a transition."""
     session.out(_texts(session, arguments[:1] or [""], "status" in arguments[1:])[0])
 
 
 def diff(session: ShellSession, arguments: list[str]) -> None:
-    """What differs between two transitions, line by line."""
+    """Compare the inputs of two transitions line by line."""
     old, new = _texts(session, arguments[:2], "status" in arguments[2:])
     _tell(session, "\n".join(differences(old, new, (arguments[0], arguments[1]))))
 
 
 def wdiff(session: ShellSession, arguments: list[str]) -> None:
-    """What differs between two transitions, word by word."""
+    """Compare the inputs of two transitions word by word."""
     old, new = _texts(session, arguments[:2], "status" in arguments[2:])
     _tell(session, word_differences(old, new))
 

@@ -1,4 +1,4 @@
-"""Commands of the history level that tell incidents, and how long each service was away."""
+"""`crm history incidents` and `availability`, which report outages and downtime."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from pengine.local_zone import zone_here
 
 USUAL_S = 30 * 86400
 CAUSES_MAX = 3
-"""Of a service, in the text."""
+"""The maximum number of causes listed per service in text output."""
 
 
 class _Asked(msgspec.Struct, frozen=True):
@@ -35,12 +35,12 @@ class _Asked(msgspec.Struct, frozen=True):
     form: str
     """`--json`, `--csv`, or empty."""
     services: list[str]
-    """Those that are meant."""
+    """The services to report on."""
     is_all: bool
 
 
 def incidents(session: ShellSession, arguments: list[str]) -> None:
-    """A line for each incident."""
+    """Print the incidents as text, JSON or CSV."""
     asked = _ask(session, arguments)
     told, meant = asked.told, set(asked.services)
     found = [each for each in told.incidents if asked.is_all or not meant.isdisjoint(each.services)]
@@ -63,7 +63,7 @@ def incidents(session: ShellSession, arguments: list[str]) -> None:
 
 
 def availability(session: ShellSession, arguments: list[str]) -> None:
-    """How often, how long and why each service was away."""
+    """Print each service's number of outages, downtime and outage causes."""
     asked = _ask(session, arguments)
     told, meant = asked.told, set(asked.services)
     found = [each for each in account.availability(told, asked.services) if asked.is_all or each.service in meant]
@@ -131,7 +131,7 @@ def _ask(session: ShellSession, arguments: list[str]) -> _Asked:
 
 
 def _services(session: ShellSession, source: HistorySource) -> dict[str, str]:
-    """The service of each resource, as far as a configuration can be had."""
+    """Map each resource to its service. The result is empty if no configuration is available."""
     kept = next((node.cib for node in source.nodes if node.cib is not None), None)
     for read in (session.backend.read if source.live else None, lambda: read_file(str(kept))):
         with suppress(Failure, CibError):
@@ -150,7 +150,7 @@ def _csv(session: ShellSession, head: Sequence[str], rows: Iterable[Sequence[obj
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     for row in (head, *rows):
-        # A spreadsheet would take such a text for a formula.
+        # Escape text that a spreadsheet would interpret as a formula.
         writer.writerow([f"'{c}" if isinstance(c, str) and c.startswith(("=", "+", "-", "@")) else c for c in row])
     session.out(text.getvalue())
 

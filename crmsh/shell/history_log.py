@@ -27,7 +27,7 @@ from manage.status.reader import read_status
 def show_entries(
     session: ShellSession, wanted: Callable[[LogEntry], bool], entries: Iterable[LogEntry] | None = None
 ) -> None:
-    """Show the lines that are wanted, of all in the time frame or of those that are given."""
+    """Print the log entries that satisfy `wanted`, from `entries` or else from the whole time range."""
     history = history_of(session)
     shown = False
     for entry in history.entries() if entries is None else entries:
@@ -49,12 +49,12 @@ def log(session: ShellSession, arguments: list[str]) -> None:
 
 
 def in_detail(history: HistoryBrowser, entry: LogEntry) -> bool:
-    """Whether logs show it with the level of detail that was chosen."""
+    """Return whether a log entry is shown at the selected level of detail."""
     return history.detail > 0 or not entry.event or is_notable(entry)
 
 
 def events(session: ShellSession, arguments: list[str]) -> None:
-    """Show what changed or went wrong."""
+    """Show the log entries about changes and failures."""
     show_entries(session, is_event)
 
 
@@ -71,7 +71,7 @@ def resource(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _current_status(session: ShellSession) -> ClusterStatus | None:
-    """Return None if the cluster does not run on this node. Its log is still readable."""
+    """Return the cluster status, or None if the cluster is not running on this node."""
     try:
         return read_status(session.backend.parsed())
     except BackendError:
@@ -79,7 +79,7 @@ def _current_status(session: ShellSession) -> ClusterStatus | None:
 
 
 def _with_members(history: HistoryBrowser, names: list[str]) -> list[str]:
-    """The names, and of groups, clones and bundles also what is in them."""
+    """Return the resource names together with the members of any groups, clones and bundles among them."""
     inputs = history.inputs(all_times=True)
     if not inputs:
         return names
@@ -88,7 +88,7 @@ def _with_members(history: HistoryBrowser, names: list[str]) -> list[str]:
     for name in names:
         element = copy.find(name)
         if element is None:
-            # It may have been deleted since: the log is asked for it all the same.
+            # The resource may have been deleted since. Search the log for it anyway.
             continue
         found += [child.get("id", "") for child in descendants(element) if child.tag in RESOURCES]
         found += sorted(bundle_parts(copy.document).get(name, ()))

@@ -1,6 +1,6 @@
-"""What a session of the shell looks at, and keeping that under a name.
+"""Save and load history sessions, which consist of a source and its filters.
 
-What this node's own files said is kept with it, because those files are written over in time.
+A session on the live source includes a report, because the node's own files are eventually overwritten.
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ def _directory() -> Path:
 
 
 def history_of(session: ShellSession) -> HistoryBrowser:
-    """What a session looks at: this node's own files until `source`, `session load` or -H say otherwise.
+    """Return the session's history browser, opening the -H source or this node's files on first use.
 
-    Raises Failure.
+    Raise Failure if the source cannot be opened.
     """
     if session.history is None:
         name = session.history_source or LIVE
@@ -46,7 +46,10 @@ def saved_names() -> list[str]:
 
 
 def _place(name: str, *, exists: bool = True) -> Path:
-    """Where a session is kept. Raises Failure."""
+    """Return the directory of a saved session.
+
+    Raise Failure if the name is invalid or a required session is missing.
+    """
     if not re.fullmatch(r"\w[\w.-]*", name):
         raise Failure(exit_codes.USAGE, f"'{name}' is no name of a session: letters, digits, '.', '-' and '_' make one")
     if exists and name not in saved_names():
@@ -55,7 +58,7 @@ def _place(name: str, *, exists: bool = True) -> Path:
 
 
 def save(name: str, history: HistoryBrowser, backend: Backend) -> None:
-    """Keep a session, in the place of an earlier one of that name. Raises Failure."""
+    """Save a history session, replacing any session of the same name. Raise Failure on error."""
     place = _place(name, exists=False)
     since, until = history.frame
     source = history.source.name
@@ -80,7 +83,7 @@ def save(name: str, history: HistoryBrowser, backend: Backend) -> None:
 
 
 def load(name: str) -> HistoryBrowser:
-    """Go on with a saved session. Raises Failure."""
+    """Load a saved history session. Raise Failure on error."""
     place = _place(name) / _CHOICES
     try:
         choices = json.loads(place.read_text(encoding="utf-8"))
@@ -93,5 +96,5 @@ def load(name: str) -> HistoryBrowser:
 
 
 def delete(name: str) -> None:
-    """Forget a saved session. Raises Failure."""
+    """Delete a saved history session. Raise Failure if it does not exist."""
     shutil.rmtree(_place(name), ignore_errors=True)

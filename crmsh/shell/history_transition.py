@@ -1,4 +1,4 @@
-"""Commands of the history level about transitions: what was done, why, and how it ended."""
+"""`crm history` commands that list, show and explain past transitions."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from manage.history.view import AFTER_S, HistoryBrowser
 from pengine.local_zone import zone_here
 
 PLANS_SHOWN = 8
-"""In the line of a transition; `transition N` has all."""
+"""The number of actions shown in a transition's one-line summary."""
 
 
 def peinputs(session: ShellSession, arguments: list[str]) -> None:
-    """List the kept inputs."""
+    """List the saved scheduler inputs."""
     verbose = "v" in arguments
     history = history_of(session)
     ranges = [_range(word) for word in arguments if word != "v"]
@@ -48,7 +48,7 @@ def _range(word: str) -> tuple[int, int]:
 
 
 def transitions(session: ShellSession, arguments: list[str]) -> None:
-    """One line for each transition: number, time, duration and end, what was to be done."""
+    """Print one line per transition with its number, time, duration, result and planned actions."""
     history = history_of(session)
     inputs = history.inputs()
     for each in history.transitions(inputs):
@@ -70,7 +70,7 @@ def _line(each: PastTransition, several_nodes: bool) -> str:
 
 
 def transition(session: ShellSession, arguments: list[str]) -> None:
-    """Show what a transition was to do; its log; words for what went on in it."""
+    """Show a transition's planned actions, log, tags or graph."""
     words = [word for word in arguments if word not in ("nograph", "v", "scores")]
     if words and words[0] in ("log", "tags", "showdot"):
         _part(session, words[0], words[1:])
@@ -99,7 +99,7 @@ def _part(session: ShellSession, part: str, arguments: list[str]) -> None:
 
 
 def _entries_of(history: HistoryBrowser, kept: KeptInput) -> Iterable[LogEntry]:
-    """What all nodes logged from a decision to its transition's end."""
+    """Return the log entries of all nodes from a scheduler run until the end of its transition."""
     run = history.transitions([kept])[0].run
     following = [other.at for other in history.inputs(all_times=True) if other.at > kept.at]
     end = run.over if run is not None and run.over is not None else min([*following, kept.at + AFTER_S])
@@ -107,7 +107,7 @@ def _entries_of(history: HistoryBrowser, kept: KeptInput) -> Iterable[LogEntry]:
 
 
 def latest(session: ShellSession, arguments: list[str]) -> None:
-    """Show the last transition with its log; while the cluster works, wait until it has finished."""
+    """Wait until the cluster is idle, then show the last transition and its log."""
     if history_of(session).source.live and session.backend.live:
         try:
             wait_until_idle(session)
@@ -118,7 +118,7 @@ def latest(session: ShellSession, arguments: list[str]) -> None:
 
 
 def explain(session: ShellSession, arguments: list[str]) -> None:
-    """Say why a resource was placed so in a transition."""
+    """Explain a resource's placement in a past transition."""
     kept = history_of(session).find_input(arguments[0])
     decision = ReplayedDecision(kept, complete=True)
     session.out("\n".join(decision.explain(arguments[1], arguments[2] if len(arguments) > 2 else "")))

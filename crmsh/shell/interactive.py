@@ -1,4 +1,4 @@
-"""The prompt: history, completion, colours and marks of errors while typing, several lines with a backslash."""
+"""The interactive prompt: command history, completion, syntax and error highlighting, and line continuation."""
 
 from __future__ import annotations
 
@@ -44,26 +44,26 @@ STYLE = Style.from_dict(
 
 TOOLBAR_LINES = 3
 OLD_S = 3.0
-"""What was read longer ago is read again for completion: the cluster goes on while somebody types."""
+"""Completion reloads an unmodified working copy that is older than this, because the cluster may have changed."""
 
 
 class ShellCompleter(Completer):
-    """Completes from the levels' tables and the grammar."""
+    """Adapts the shell's completion to prompt_toolkit."""
 
     def __init__(self, session: ShellSession) -> None:
         self._session = session
 
     def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterable[Completion]:
-        """Candidates for the word before the cursor, from the configuration as it is now."""
+        """Yield the completions for the word before the cursor, based on the current configuration."""
         _, text = list(typed_lines(document.text_before_cursor))[-1]
         words = split_words(text, partial=True)
         start = 0 if not words or text[-1:].isspace() else words[-1].start - len(text)
         self._session.renew(OLD_S)
         try:
             found = complete_line(self._session, text)
-        except Exception:  # nothing is offered then, and the line stays as it is
+        except Exception:  # a completion error must not disturb the typed line
             return
-        # The only one is complete with a blank, as every shell has it, unless more of the word has to follow.
+        # Append a space to a unique completion, unless it is only a prefix.
         blank = " " if len(found) == 1 and not document.text_after_cursor[:1].strip() else ""
         for candidate in found:
             end = "" if candidate.text.endswith(("=", "/")) or candidate.is_begun else blank
@@ -71,24 +71,24 @@ class ShellCompleter(Completer):
 
 
 class ShellLexer(Lexer):
-    """Colours what is typed, and underlines the first word that cannot stand where it is."""
+    """Highlights the typed text and underlines the first invalid word."""
 
     def __init__(self, session: ShellSession) -> None:
         self._session = session
 
     def lex_document(self, document: Document) -> Callable[[int], StyleAndTextTuples]:
-        """A function from line number to styled text."""
+        """Return a function that maps a line number to its styled text."""
         text = document.text
         try:
             parts = spans(self._session, text)
-        except Exception:  # a colour is not worth the line that somebody types
+        except Exception:  # a highlighting error must not disturb the typed line
             parts = []
         lines = list(_styled_lines(text, parts))
         return lambda number: lines[number] if number < len(lines) else []
 
 
 def _styled_lines(text: str, parts: list[Span]) -> Iterator[StyleAndTextTuples]:
-    """The lines of a text, cut where its parts begin and end."""
+    """Yield each line of a text as styled fragments, split at the span boundaries."""
     begin = 0
     for line in text.split("\n"):
         end, at = begin + len(line), begin
@@ -104,15 +104,15 @@ def _styled_lines(text: str, parts: list[Span]) -> Iterator[StyleAndTextTuples]:
 
 
 class AgentsAsked:
-    """Metadata of agents, read beside the prompt: an agent that takes long must not keep anybody from typing."""
+    """A cache that loads agent metadata in background threads, so that a slow agent does not block typing."""
 
     def __init__(self, ready: Callable[[], None]) -> None:
-        """`ready` is called when something became known."""
+        """`ready` is called whenever an agent's metadata has been loaded."""
         self._ready = ready
         self._known: dict[tuple[str, str, str], AgentMetadata | None] = {}
 
     def __call__(self, standard: str, provider: str, kind: str) -> AgentMetadata | None:
-        """What is known by now."""
+        """Return an agent's metadata, or None while it is still loading."""
         agent = standard, provider, kind
         if agent not in self._known:
             self._known[agent] = None
@@ -125,22 +125,22 @@ class AgentsAsked:
 
 
 class DiscreetHistory(FileHistory):
-    """Lines of earlier sessions, without those that have a secret in them: the file outlives whoever typed it."""
+    """A command history that never writes lines containing secrets to disk."""
 
     def store_string(self, string: str) -> None:
-        """Keep a line for later sessions; in this one it comes back in any case."""
+        """Save a line unless it contains a secret. The current session can recall it either way."""
         if not has_secret(string):
             super().store_string(string)
 
 
 def has_secret(line: str) -> bool:
-    """Whether a line gives a value to something whose name is a secret's, or keeps one out of the CIB."""
+    """Return whether a line sets a password or another secret."""
     words = line.split()
     return Masking().text(line) != line or ("set" in words and any(is_secret(word) for word in words))
 
 
 def _history() -> History:
-    """The history file in the user's cache directory; in memory where it cannot be written."""
+    """Return the history stored in the user's cache directory, or an in-memory history if that is not writable."""
     directory = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "crm"
     try:
         make_directory(directory, 0o700)
@@ -152,14 +152,14 @@ def _history() -> History:
 
 
 class Toolbar:
-    """Below the line: what is wrong with it, else what the command, the object or the option is for."""
+    """The hint below the prompt. It shows an error in the typed line, or describes the current command or option."""
 
     def __init__(self, session: ShellSession, prompt: PromptSession[str]) -> None:
         self._session, self._prompt = session, prompt
         self._ask = AgentsAsked(prompt.app.invalidate)
 
     def __call__(self) -> AnyFormattedText:
-        """Its text now; None: no toolbar."""
+        """Return the toolbar text, or None to hide the toolbar."""
         document = self._prompt.default_buffer.document
         lines = list(typed_lines(document.text))
         if len(lines) > LINES_MAX:
@@ -167,7 +167,7 @@ class Toolbar:
         before = [line for begin, line in lines if begin <= document.cursor_position]
         try:
             said = remark(self._session, before[-1], self._ask)
-        except Exception:  # as for colours
+        except Exception:  # a hint error must not disturb the typed line
             return None
         if not said.text:
             return None
@@ -181,7 +181,7 @@ def _bindings(completer: Completer) -> KeyBindings:
 
     @bindings.add("tab")
     def _(event: KeyPressEvent) -> None:
-        """Complete now and not beside the keys that follow: hands go on typing before an answer is on the screen."""
+        """Complete synchronously, so that keys typed ahead are processed after the completion."""
         buffer = event.current_buffer
         if buffer.complete_state is not None:
             buffer.complete_next()
@@ -223,7 +223,7 @@ def run_prompt(session: ShellSession) -> int:
         lexer=ShellLexer(session) if colours else None,
         style=STYLE if colours else None,
         multiline=True,
-        # A long line that is broken to fit the window is no further line.
+        # Show the continuation prompt only after a backslash, not on soft-wrapped lines.
         prompt_continuation=lambda width, number, wrapped: "" if wrapped else "   > ",
     )
     prompt.bottom_toolbar = Toolbar(session, prompt)
@@ -244,7 +244,7 @@ def _coloured_prompt(session: ShellSession, colours: bool) -> AnyFormattedText:
 
 
 def _run_plain(session: ShellSession) -> int:
-    """Without cursor movement: a plain line at a time."""
+    """Run the prompt without line editing, for dumb terminals."""
     session.ask = _ask
     return _loop(session, lambda: input(session.prompt))
 
@@ -256,13 +256,13 @@ def _loop(session: ShellSession, read: Callable[[], str]) -> int:
                 leave_all(session)
                 return 0
         except KeyboardInterrupt:
-            # Also at a question: who does not want to answer it wants to go on with what is there.
+            # Ctrl-C at a confirmation also returns to the prompt and keeps the pending changes.
             sys.stderr.write("\ninterrupted\n")
         sys.stderr.flush()
 
 
 def _turn(session: ShellSession, read: Callable[[], str]) -> bool:
-    """Read and run what is typed or pasted. Returns False where the session is to end."""
+    """Read and run one input, which may have several lines. Return False to end the session."""
     try:
         text = read()
     except KeyboardInterrupt:
@@ -280,5 +280,5 @@ def _turn(session: ShellSession, read: Callable[[], str]) -> bool:
 
 
 def joined_lines(text: str) -> list[str]:
-    """The commands of what was typed or pasted: backslashes at line ends join lines."""
+    """Split the input into commands, joining lines that end with a backslash."""
     return [line for _, line in logical_lines(text)]

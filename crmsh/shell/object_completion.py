@@ -1,4 +1,4 @@
-"""What can follow in a configuration line: the grammar knows the kinds of words, the CIB and agents the words."""
+"""Completion inside object definitions. The grammar gives the token types; the CIB and agents give the values."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ AskAgent = Callable[[str, str, str], AgentMetadata | None]
 
 
 def object_candidates(session: ShellSession, words: list[Word], current: Word) -> list[Completion]:
-    """What can follow the words of a configuration line, the keyword first."""
+    """Return the completions that can follow `words`, which start with an object keyword."""
     texts = [word.text for word in words]
     if "=" in current.text:
         return _value_candidates(session, texts[0].lower(), texts, current.text)
     expected = expectation(words)
     if expected is None:
         return []
-    # A set of parameters may have a score in front, which is for its rules: in the way of who looks for parameters.
+    # A parameter set may start with a score, but offering scores there would clutter the list of parameters.
     terminals = [name for name in expected.terminals if name != "SCORE" or _block(texts) in ("", "rule")]
     found = [Completion(word, "keyword") for word in literals(terminals)]
     accepted = set(expected.terminals)
@@ -68,7 +68,7 @@ def object_candidates(session: ShellSession, words: list[Word], current: Word) -
 
 
 def _marks(keyword: str, text: str) -> list[Completion]:
-    """Actions or roles behind the colon of a member."""
+    """Complete the action or role after `RESOURCE:` in a constraint."""
     name, colon, _ = text.partition(":")
     if not colon:
         return []
@@ -76,7 +76,7 @@ def _marks(keyword: str, text: str) -> list[Completion]:
 
 
 def _free_members(session: ShellSession, keyword: str, texts: list[str]) -> list[Completion]:
-    """Resources that can go into a container: for a group primitives outside of one, not listed yet."""
+    """Return the resources that can still be added to a group, clone or bundle."""
     tags = ("primitive",) if keyword in ("group", "bundle") else ("primitive", "group")
     found = []
     for element in session.copy.objects():
@@ -88,7 +88,7 @@ def _free_members(session: ShellSession, keyword: str, texts: list[str]) -> list
 
 
 def _block(texts: list[str]) -> str:
-    """The last word that opened a set or an operation."""
+    """Return the keyword of the clause being typed, such as `params` or `op`, or ""."""
     for text in reversed(texts[1:]):
         if text.lower() in ("params", "meta", "op", "utilization", "attributes", "op_params", "op_meta", "rule"):
             return text.lower()
@@ -96,23 +96,23 @@ def _block(texts: list[str]) -> str:
 
 
 class KnownOption(Struct, frozen=True):
-    """A name that can stand before `=` at some place of a line."""
+    """A parameter or attribute name that completion can offer before `=`."""
 
     name: str
     text: str = ""
-    """What it is for."""
+    """The option's description."""
     default: str = ""
     required: bool = False
     values: tuple[str, ...] = ()
 
     @property
     def short(self) -> str:
-        """For a list of candidates."""
+        """The short description shown in the completion menu."""
         return (REQUIRED if self.required else "") + (self.text or (f"default {self.default}" if self.default else ""))
 
     @property
     def sentence(self) -> str:
-        """All that is known of it."""
+        """The full description, including the default and the allowed values."""
         facts = ["required"] if self.required else []
         facts += [f"default {self.default}"] if self.default else []
         facts += [f"one of {', '.join(self.values)}"] if self.values else []
@@ -122,7 +122,7 @@ class KnownOption(Struct, frozen=True):
 def known_options(
     session: ShellSession, keyword: str, texts: list[str], ask: AskAgent | None = None
 ) -> list[KnownOption]:
-    """What can stand before `=` behind these words of a line. `ask` reads an agent's metadata."""
+    """Return the options that are valid after the given words. `ask` reads an agent's metadata."""
     block = _block(texts)
     if keyword == "bundle":
         return [_of(setting) for setting in _of_bundle(texts)]
@@ -152,7 +152,7 @@ def _of(setting: Setting, name: str = "") -> KnownOption:
 
 
 def _parameters(session: ShellSession, texts: list[str], ask: AskAgent | None) -> list[KnownOption]:
-    """Parameters of the line's agent."""
+    """Return the parameters of the agent named in the line."""
     if len(texts) < 3:
         return []
     try:
@@ -178,7 +178,7 @@ def _values_of_kind(kind: str) -> tuple[str, ...]:
 
 
 _USUAL = {"timeout": ("20s", "30s", "60s", "120s"), "interval": ("10s", "20s", "30s", "60s")}
-"""Values that are often right where any duration can stand."""
+"""Common durations to suggest."""
 
 
 def _value_candidates(session: ShellSession, keyword: str, texts: list[str], text: str) -> list[Completion]:

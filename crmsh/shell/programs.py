@@ -1,4 +1,4 @@
-"""Programs of the machine that the shell uses: a person's editor and pager, and Graphviz."""
+"""Run the user's editor and pager, and Graphviz."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from manage.ground.failure import Failure
 from manage.ground.whole_files import write_whole
 
 EDITOR_END_S = 1.0
-"""How long an editor may take to end when the shell has to."""
+"""How long to wait for the editor to exit when the shell is terminated."""
 TEXT = "dot"
-"""The form of a graph that Graphviz reads."""
+"""The name of Graphviz's text format."""
 
 
 def edit_file(path: str, preferred: str) -> None:
-    """Let a person change a file, in the preferred editor if there is one. Raises Failure where it cannot be run."""
+    """Open a file in the user's editor and wait for it to exit. Raise Failure if the editor cannot be started."""
     program = preferred or os.environ.get("EDITOR") or os.environ.get("VISUAL") or "vi"
     editor: subprocess.Popen[bytes] | None = None
     try:
@@ -33,7 +33,7 @@ def edit_file(path: str, preferred: str) -> None:
         raise Failure(exit_codes.NOT_INSTALLED, text) from None
     except BaseException:
         if editor is not None:
-            # Asked to, it gives the terminal back as it was; what it saves then is still looked at.
+            # SIGTERM lets the editor restore the terminal. Anything it saves is still recovered.
             editor.terminate()
             with suppress(subprocess.TimeoutExpired):
                 editor.wait(EDITOR_END_S)
@@ -43,14 +43,14 @@ def edit_file(path: str, preferred: str) -> None:
 
 
 def page(text: str, preferred: str) -> bool:
-    """Show a text by the pager where it is longer than the screen; False: it is to be printed."""
+    """Show text in the pager if it is longer than the screen. Return False if the caller must print it."""
     if not sys.stdin.isatty() or os.environ.get("TERM") in (None, "", "dumb"):
         return False
     if text.count("\n") < shutil.get_terminal_size().lines:
         return False
     program = preferred or os.environ.get("PAGER") or "less"
     try:
-        # Colours are shown, and what was shown stays on the screen.
+        # Make less show colours and leave its output on the screen.
         environment = {"LESS": "FRX", **os.environ}
         done = subprocess.run(shlex.split(program), input=text.encode(), env=environment, check=False)
     except (OSError, ValueError):
@@ -59,9 +59,9 @@ def page(text: str, preferred: str) -> bool:
 
 
 def draw(graph: str, name: str, form: str = "") -> None:
-    """Write a graph into a file: as text for Graphviz, or drawn by it as svg, png, pdf and what else it knows.
+    """Write a graph to a file, as DOT text or rendered by Graphviz.
 
-    Without a form the end of the file's name says it. Raises Failure.
+    The format defaults to the file extension. Raise Failure on error.
     """
     form = form or os.path.splitext(name)[1].removeprefix(".").lower() or TEXT
     if form in (TEXT, "gv"):

@@ -40,16 +40,16 @@ OPTIONS = (
 )
 PACKED = ".tar.bz2"
 COLLECTORS = {"__slave": "COMPRESS HB_REPORT DATA:::", "__collector": "COMPRESS CRM_REPORT DATA:::"}
-"""The word by which crmsh's own report asks `crm` for a node's part (4.4, and later ones), and what it looks for."""
+"""The arguments with which crmsh (4.4, and later versions) requests a node's data, and the markers it expects."""
 _CTIME = re.compile(r"[A-Z][a-z]{2} [A-Z][a-z]{2} [ \d]\d \d\d:\d\d:\d\d \d{4}")
 
 
 def read_request(arguments: list[str]) -> ReportRequest:
-    """Read the options. Raises UsageError."""
+    """Parse the arguments of `crm report`. Raise UsageError if they are invalid."""
     given = parse(OPTIONS, arguments)
     words, patterns = list(given.words), given.all("pattern")
     if given.has("sanitize") and len(words) == 2 and words[0] == _behind("-s", arguments):
-        # The classic -s has no value; where there is one word too many, it is the pattern that some expect there.
+        # crmsh's -s takes no value, but some callers pass a pattern after it.
         patterns.append(words.pop(0))
     if len(words) > 1:
         raise UsageError(f"one destination is expected, not {' '.join(words)}")
@@ -67,7 +67,7 @@ def read_request(arguments: list[str]) -> ReportRequest:
     except re.error as error:
         raise UsageError(f"-L: '{looked_for}' is no regular expression: {error}") from None
     name = words[0] if words else time.strftime("crm-report-%Y-%m-%d-%H%M%S")
-    # So crmsh's history calls whatever `crm` there is.
+    # crmsh's history level calls the installed `crm` with this combination of options.
     is_crmsh = given.has("replace") and given.has("quick") and _CTIME.fullmatch(given.get("from")) is not None
     return ReportRequest(
         destination=os.path.expanduser(name.removesuffix(PACKED).rstrip("/")), since=since, until=until,
@@ -81,7 +81,7 @@ def read_request(arguments: list[str]) -> ReportRequest:
 
 
 class _Collection(Struct, frozen=True):
-    """What counts of all that crmsh tells a node. Source: report/core.py of crmsh."""
+    """The fields that we use from crmsh's collector request. Source: report/core.py of crmsh."""
 
     from_time: float
     to_time: float = 0
@@ -90,7 +90,7 @@ class _Collection(Struct, frozen=True):
 
 
 def read_collection(collector: str, words: list[str]) -> ReportRequest:
-    """Read what stands behind one of COLLECTORS. Raises UsageError."""
+    """Parse the arguments that follow one of `COLLECTORS`. Raise UsageError if they are invalid."""
     text = " ".join(words)
     try:
         if collector == "__collector":
@@ -103,7 +103,7 @@ def read_collection(collector: str, words: list[str]) -> ReportRequest:
         since, until = int(told.from_time), int(told.to_time or time.time() + 1)
     except (ValueError, OverflowError, msgspec.MsgspecError) as error:
         raise UsageError(f"{collector} is for crmsh's own report, which names a time frame: {error}") from None
-    # crmsh names logs that a machine may have, and its own settings among them.
+    # crmsh's list includes logs that may not exist, and its own configuration files.
     logs = tuple(name for name in told.extra_log_list if os.path.isfile(name) and not name.startswith("/etc/"))
     return ReportRequest(
         "", since, until, extra_logs=logs,
@@ -117,6 +117,6 @@ def _behind(option: str, arguments: list[str]) -> str:
 
 
 def usage() -> str:
-    """The options, for the page of help."""
+    """Return the option list for the help page."""
     page = help_text("crm report", "", OPTIONS)
     return page[page.index("Options:") :]

@@ -1,4 +1,4 @@
-"""`crm report`: collects the parts of all nodes, says what it found, and packs it."""
+"""`crm report`: collect data from all nodes, analyse it and pack it into an archive."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ Tell = Callable[[str], None]
 
 
 def report(session: ShellSession, arguments: list[str]) -> None:
-    """Make a report and say where it is."""
+    """Create a report and print its path."""
     collector = arguments[0] if arguments and arguments[0] in COLLECTORS else ""
     try:
         request = read_collection(collector, arguments[1:]) if collector else read_request(arguments)
@@ -57,19 +57,19 @@ def report(session: ShellSession, arguments: list[str]) -> None:
     for problem in problems:
         session.warning(problem)
     if request.for_crmsh and not request.analysis:
-        return  # what is said here would stand in crmsh's answer, about a file that it removes
+        return  # any output would appear in crmsh's own, and refer to a file that crmsh deletes
     session.out(str(made))
     session.info(f"'crm history source {made}' looks into it; {ANALYSIS} in it says what was found")
 
 
 def _say_nothing(_: str) -> None:
-    """Who reports to no person."""
+    """Discard a progress message."""
 
 
 def make_report(backend: Backend, request: ReportRequest, tell: Tell = _say_nothing) -> tuple[Path, list[str]]:
-    """Return the file or directory that was made, and what is missing in it. `tell` hears of each step.
+    """Create a report, and return its path and a list of missing items.
 
-    Raises Failure.
+    `tell` receives progress messages. Raise Failure on error.
     """
     target = Path(request.destination + ("" if request.directory else PACKED))
     if target.exists() and not request.replace:
@@ -113,7 +113,7 @@ def _own_part(top: Path, name: str, request: ReportRequest, backend: Backend) ->
 
 
 def _nodes(backend: Backend, request: ReportRequest, here: str) -> list[str]:
-    """The nodes whose parts are wanted: those that were named, else all that the configuration has."""
+    """Return the nodes to collect from: the requested ones, or all configured nodes."""
     if request.single:
         return [here]
     if request.nodes:
@@ -128,7 +128,7 @@ def _nodes(backend: Backend, request: ReportRequest, here: str) -> list[str]:
 
 
 def _analysis(top: Path, request: ReportRequest, problems: list[str]) -> list[str]:
-    """The page that is read first."""
+    """Return the lines of the report's summary, analysis.txt."""
     zone = zone_here()
     frame = f"{show_time(request.since, zone)} to {show_time(request.until, zone)}"
     lines = [f"What happened from {frame}", f"Made on {os.uname().nodename}", ""]
@@ -147,7 +147,7 @@ def _analysis(top: Path, request: ReportRequest, problems: list[str]) -> list[st
 
 
 def _differing(top: Path, nodes: list[str]) -> list[str]:
-    """Files that should be the same on all nodes and are not."""
+    """Return a line for each file that should be identical on all nodes but differs."""
     lines = []
     for name in ("ha.cf", "haresources", "corosync.conf", "configuration.txt", "versions.txt"):
         contents = {path.read_bytes() for node in nodes if (path := top / node / name).is_file()}
@@ -157,7 +157,7 @@ def _differing(top: Path, nodes: list[str]) -> list[str]:
 
 
 def _put(top: Path, target: Path, request: ReportRequest) -> None:
-    """Put the report in its place, whole or not at all."""
+    """Move the finished report to its destination atomically."""
     if request.directory:
         if target.is_dir():
             shutil.rmtree(target)
@@ -165,7 +165,7 @@ def _put(top: Path, target: Path, request: ReportRequest) -> None:
         return
     _pack(top, target, "w:bz2")
     if request.for_crmsh and request.replace and not request.analysis:
-        # The history of crmsh 4.4 looks for the first, that of crmsh 5 for this one, and both call alike.
+        # crmsh 4.4 expects .bz2 and crmsh 5 expects .gz, and their calls are indistinguishable.
         _pack(top, target.with_suffix(".gz"), "w:gz")
 
 
@@ -178,7 +178,7 @@ def _pack(top: Path, target: Path, mode: Literal["w:bz2", "w:gz"]) -> None:
 
 
 def _stream(backend: Backend, request: ReportRequest, out: BinaryIO) -> list[str]:
-    """Write this node's part as a tar file, for the node that makes the report; returns what is missing in it."""
+    """Write this node's data as a tar stream for the collecting node, and return the missing items."""
     here = os.uname().nodename
     clear_up(None, "crm-report-")
     with WorkingDirectory(None, "crm-report-") as place:

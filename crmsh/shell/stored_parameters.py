@@ -1,4 +1,4 @@
-"""Parameters of wizards kept in a file each, to be filled in an editor and applied more than once."""
+"""Files of saved wizard parameters, which `crm template` edits and applies."""
 
 from __future__ import annotations
 
@@ -16,22 +16,22 @@ from manage.wizards.placing import objects_of
 
 
 def path_of(name: str) -> Path:
-    """The file of a name. Raises WizardError for a name that is none."""
+    """Return the path of a saved configuration. Raise WizardError if the name is invalid."""
     if not name or name.startswith(".") or "/" in name:
         raise WizardError([f"'{name}' cannot be the name of a configuration"])
     return Path(directory()) / "templates" / name
 
 
 def stored_names() -> list[str]:
-    """All that are kept, sorted."""
+    """Return the sorted names of the saved configurations."""
     folder = path_of("any").parent
     return sorted(path.name for path in folder.iterdir() if path.name[0] != ".") if folder.is_dir() else []
 
 
 def text_of(wizards: Sequence[Wizard], given: Mapping[str, str]) -> str:
-    """A file for these wizards: every parameter with what it means, and with its value where one is given.
+    """Return the text of a parameter file, with a description and any given value for each parameter.
 
-    A wizard's own id is its name unless it is given. Raises WizardError for a parameter that none of them has.
+    The `id` parameter defaults to the wizard's name. Raise WizardError for an unknown parameter.
     """
     known = {slot.name for wizard in wizards for slot in slots(wizard)}
     if problems := [
@@ -50,7 +50,7 @@ def text_of(wizards: Sequence[Wizard], given: Mapping[str, str]) -> str:
 
 
 def read_objects(text: str, copy: WorkingCopy) -> list[ConfigurationObject]:
-    """What the wizards of a file make. Raises WizardError with all that is wrong in it."""
+    """Return the objects that a parameter file generates. Raise WizardError with all problems in the file."""
     parser = ConfigParser(delimiters=("=",), comment_prefixes=("#",), interpolation=None)
     parser.optionxform = str  # type: ignore[assignment,method-assign] # names of parameters as they are
     try:

@@ -1,8 +1,8 @@
-"""An end by HUP (the terminal is gone) or TERM as one by an error: what is temporary is removed on the way out."""
+"""Turn SIGHUP and SIGTERM into SystemExit, so that temporary files are removed."""
 
 from __future__ import annotations
 
-# `signal` itself makes enumerations of it all, for longer than many a command takes.
+# Importing `signal` builds enums, which takes longer than many commands.
 import _signal as signal  # type: ignore[import-not-found]
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -10,12 +10,12 @@ from types import FrameType
 
 _SIGNALS = (signal.SIGHUP, signal.SIGTERM)
 END_S_MAX = 5
-"""So long the way out may take: threads may wait for other nodes."""
+"""The time limit for cleanup, because threads may be waiting for other nodes."""
 
 
 _held = False
 _asked = 0
-"""The signal that came meanwhile."""
+"""The signal that arrived while exit was deferred, or 0."""
 
 
 def _end(number: int, _: FrameType | None) -> None:
@@ -24,14 +24,14 @@ def _end(number: int, _: FrameType | None) -> None:
         _asked = number
         return
     for each in _SIGNALS:
-        signal.signal(each, signal.SIG_DFL)  # whoever says it twice means at once
+        signal.signal(each, signal.SIG_DFL)  # a second signal terminates immediately
     signal.alarm(END_S_MAX)
     raise SystemExit(128 + number)
 
 
 @contextmanager
 def tidy_end() -> Iterator[None]:
-    """While it lasts these signals raise SystemExit; one that is ignored (nohup) stays so. For the main thread."""
+    """Make SIGHUP and SIGTERM raise SystemExit, unless they are ignored (nohup). Use only in the main thread."""
     before = {each: signal.getsignal(each) for each in _SIGNALS}
     taken = [each for each in _SIGNALS if before[each] is signal.SIG_DFL]
     for each in taken:
@@ -45,7 +45,7 @@ def tidy_end() -> Iterator[None]:
 
 @contextmanager
 def end_held_back() -> Iterator[None]:
-    """Let an end wait until this is left: a process that is being started is known to nobody yet, and would live on."""
+    """Defer a signal-triggered exit until the block ends, so that a child being started is not orphaned."""
     global _held, _asked
     _held = True
     try:

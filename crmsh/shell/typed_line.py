@@ -1,4 +1,4 @@
-"""What can be said about a line while it is typed: colours, the first mistake, what the word under way is for."""
+"""Analyse a line while it is typed, to highlight it, find its first error and describe the current word."""
 
 from __future__ import annotations
 
@@ -19,29 +19,29 @@ from manage.language.parse import parse_words
 from manage.language.words import UnbalancedQuote, Word, split_words
 
 LINES_MAX = 30
-"""Of a longer text, which was pasted, only colours are shown: judging each line at each key would take too long."""
+"""Longer pasted input is highlighted but not validated, which would be too slow on every keystroke."""
 _KEYWORDS = frozenset(
     {"params", "meta", "op", "utilization", "operations", "rule", "attributes", "and", "or", "to", "select"}
 )
 _NAMED = {"resource": (*RESOURCES, "tag"), "primitive": ("primitive",), "group": ("group",), "node": ("node",)}
-"""What the first argument of a command must be the name of, by its source."""
+"""The object types that a command's first argument may name, by completion source."""
 _CONTINUED = re.compile(r"\\\n")
 
 
 class Remark(Struct, frozen=True):
-    """Something about a line. A mistake has the place of the word: from `start` on; else it is below 0."""
+    """A hint or an error about the typed line. `start` is the offset of the invalid word, or -1 for a hint."""
 
     text: str = ""
     start: int = -1
 
     @property
     def is_mistake(self) -> bool:
-        """Whether the line can't be right any more, whatever follows."""
+        """Whether this is an error that no further typing can fix."""
         return self.start >= 0
 
 
 class Span(Struct, frozen=True):
-    """A part of a text and how it is to look: keyword, name, score, error or nothing."""
+    """A range of text and its style: keyword, name, score, error or none."""
 
     start: int
     end: int
@@ -49,7 +49,7 @@ class Span(Struct, frozen=True):
 
 
 def typed_lines(text: str) -> Iterator[tuple[int, str]]:
-    """The lines of a text with where each begins. What a backslash joins is one line of the same length."""
+    """Yield the offset and text of each logical line. Continuations become spaces, so offsets are preserved."""
     at = 0
     for line in _CONTINUED.sub("  ", text).split("\n"):
         yield at, line
@@ -57,7 +57,7 @@ def typed_lines(text: str) -> Iterator[tuple[int, str]]:
 
 
 def spans(session: ShellSession, text: str) -> list[Span]:
-    """How the words of a text look."""
+    """Return the highlighting spans for the words of a text."""
     lines = list(typed_lines(text))
     found: list[Span] = []
     for begin, line in lines:
@@ -86,9 +86,9 @@ def _style_of(text: str, number: int, place: FoundCommand) -> str:
 
 
 def remark(session: ShellSession, line: str, ask: AskAgent | None = None) -> Remark:
-    """The first mistake of a line, apart from the word that is being typed; else what that word is for.
+    """Return the first error in a line, ignoring the word being typed, or else a hint for that word.
 
-    `ask` reads an agent's metadata; it may answer None as long as it does not know.
+    `ask` reads an agent's metadata and may return None while it is loading.
     """
     try:
         words = split_words(line, partial=True)
@@ -107,7 +107,7 @@ def remark(session: ShellSession, line: str, ask: AskAgent | None = None) -> Rem
         if found.command is not None:
             return _of_command(session, found, whole)
     except Failure:
-        pass  # without the configuration there is nothing to say
+        pass  # no hint is possible without the configuration
     return Remark()
 
 
@@ -122,7 +122,7 @@ def _of_command(session: ShellSession, found: FoundCommand, words: list[Word]) -
     command = found.command
     assert command is not None
     given = words[found.place + 1 :]
-    if command.maximum is not None and len(given) > command.maximum + 1:  # one may be an answer, such as -y
+    if command.maximum is not None and len(given) > command.maximum + 1:  # allow one trailing option, such as -y
         return Remark(f"too many words: usage: {command.usage}", given[command.maximum].start)
     kinds = _NAMED.get(command.arguments[0]) if command.arguments else None
     if given and kinds and given[0].text[:1] not in "-@":
@@ -141,14 +141,14 @@ def _of_object(
     try:
         doubtful = doubts(parse_words(words, line[:end]), is_typed=True)
     except LanguageError as error:
-        # What is about the whole line, or its end, may still come right.
+        # An error about the whole line or its end may disappear as the user types on.
         if error.start in [word.start for word in words[1:]]:
             return Remark(error.message, error.start)
     return Remark(next(iter(doubtful), "") or _about_option(session, words, current, ask) or _usage(words[0].text))
 
 
 def _about_option(session: ShellSession, words: list[Word], current: Word | None, ask: AskAgent | None) -> str:
-    """What the option is for whose value is being typed, or was just typed."""
+    """Return the description of the option whose value is being typed or was just typed."""
     texts = [word.text for word in words]
     typed = current.text if current is not None else texts.pop()
     name, equals, _ = typed.partition("=")

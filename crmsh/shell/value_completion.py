@@ -1,4 +1,4 @@
-"""What can follow in commands about one value: `resource param RSC set NAME VALUE`, `set ID.NAME VALUE`."""
+"""Custom completion for commands whose arguments depend on each other, such as `resource param RSC set NAME`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _USUAL_ATTRIBUTES = ("standby", "maintenance")
 
 
 def resource_value(tag: str) -> Callable[[ShellSession, list[str], str], list[Completion]]:
-    """Completes RSC, verb, name and value for sets of a kind (instance_attributes, meta_attributes, utilization)."""
+    """Return a completer for `RSC VERB NAME VALUE`. `tag` is instance_attributes, meta_attributes or utilization."""
 
     def complete(session: ShellSession, before: list[str], text: str) -> list[Completion]:
         if not before:
@@ -46,13 +46,13 @@ def resource_value(tag: str) -> Callable[[ShellSession, list[str], str], list[Co
 
 
 def _given(element: Element, tag: str) -> dict[str, str]:
-    """Names and values that are set."""
+    """Return the names and values in an element's attribute sets of type `tag`."""
     pairs = (pair for content in children(element) if content.tag == tag for pair in children(content))
     return {pair.get("name", ""): pair.get("value", "") for pair in pairs if pair.tag == "nvpair"}
 
 
 def _known(session: ShellSession, element: Element, tag: str) -> list[KnownOption]:
-    """What can be set in a set of this kind."""
+    """Return the options that are valid in a resource's attribute sets of type `tag`."""
     if tag == "utilization":
         names = {pair.get("name", "") for e in descendants(session.copy.root) if e.tag == tag for pair in children(e)}
         return [KnownOption(name) for name in sorted(names)]
@@ -74,7 +74,7 @@ def secret(session: ShellSession, before: list[str], text: str) -> list[Completi
 
 
 def node_value(tag: str) -> Callable[[ShellSession, list[str], str], list[Completion]]:
-    """Completes NODE, verb and name for attributes or utilization of nodes."""
+    """Return a completer for `NODE VERB NAME`, for node attributes or utilization."""
 
     def complete(session: ShellSession, before: list[str], text: str) -> list[Completion]:
         if not before:
@@ -95,7 +95,7 @@ def node_value(tag: str) -> Callable[[ShellSession, list[str], str], list[Comple
 
 
 def one_value(session: ShellSession, before: list[str], text: str) -> list[Completion]:
-    """Completes ID.NAME and ID.OPERATION.NAME of `configure set`, with the value that is there."""
+    """Complete ID.NAME and ID.OPERATION.NAME for `configure set`, showing the current values."""
     if before:
         return []
     identifier, dot, _ = text.partition(".")
@@ -128,7 +128,7 @@ node_utilization = node_value("utilization")
 
 
 def drill(session: ShellSession, before: list[str], text: str) -> list[Completion]:
-    """Completes `cluster drill`: nodes, and the options that go with those before."""
+    """Complete the nodes and options of `cluster drill` that are compatible with the preceding arguments."""
     steps = {"--move": "for real: standby, and back", "--stop": "for real: its software", "--reset": "for real"}
     chance = {"--random": "HOURS of random faults, in a simulator", "--seed": "one NUMBER of these again"}
     if not chance.keys().isdisjoint(before):
@@ -152,7 +152,7 @@ def drill(session: ShellSession, before: list[str], text: str) -> list[Completio
 
 
 def fencing_parameter(session: ShellSession, before: list[str], text: str) -> list[Completion]:
-    """Completes the agent of `cluster fence-setup`, those that suit this machine first, then what it takes."""
+    """Complete the agent of `cluster fence-setup`, detected agents first, and then its parameters."""
     if not before:
         found = {choice.agent: choice.why for choice in choices()}
         return [Completion(agent, why) for agent, why in {**found, **dict.fromkeys(agent_types("stonith"), "")}.items()]

@@ -1,1 +1,1 @@
-"""The command line tools, one module for each: a table of options, and what answers a call."""
+"""The command-line tools. Each tool's module has an option table and a function that handles a call."""

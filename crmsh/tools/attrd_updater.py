@@ -1,4 +1,4 @@
-"""`attrd_updater`: set, read and remove attributes of nodes that last until the next boot."""
+"""`attrd_updater`: set, query and delete transient node attributes."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def _answer(call: ToolCall) -> int:
         raise UsageError(f"Invalid value '{given.get('wait')}' for --wait, expected {', '.join(WAITS)}")
     if given.get("lifetime", "reboot") not in ("reboot", "forever"):
         raise UsageError(f"Invalid value '{given.get('lifetime')}' for --lifetime, expected reboot or forever")
-    # The last one counts: fence agents give -Q before -U.
+    # The last command wins: fence agents pass -Q before -U.
     command = next((key for key, _ in reversed(given.given) if key in _COMMANDS), "query")
     changes = command != "query"
     if (given.has("refresh") or given.has("update-delay")) and not changes and not given.has("query"):
@@ -102,18 +102,18 @@ def _delay_ms(text: str) -> int:
 
 
 def _this(call: ToolCall, client: Client) -> str:
-    """The name of the node that is meant. Raises Failure."""
+    """Return the name of the target node, by default the local node. Raise Failure if it is unknown."""
     node = call.given.get("node")
     return named_node(client, node) if node else client.state().node
 
 
 def _states(node: str) -> str:
-    """The XPath of a node's state; without a node, of all."""
+    """Return the XPath of a node's `node_state`, or of all of them if `node` is empty."""
     return "/cib/status/node_state" + (f"[@uname={literal(node)} or @id={literal(node)}]" if node else "")
 
 
 def _matching(call: ToolCall, client: Client) -> list[str]:
-    """The attributes of the node whose names match the pattern. Raises UsageError, Failure."""
+    """Return the node's attribute names that match --pattern. Raise UsageError or Failure if none can be matched."""
     try:
         pattern = re.compile(call.given.get("pattern"))
     except re.error as error:
@@ -134,7 +134,7 @@ def _query(call: ToolCall, client: Client) -> int:
     node = "" if call.given.has("all") else _this(call, client)
     values = _values(client, node, name)
     if node and not values and _values(client, "", name):
-        values = {node: ""}  # agents take a failure for one of the cluster, and an empty value for none
+        values = {node: ""}  # agents treat an error as a cluster failure, and an empty value as unset
     if not values:
         raise Failure(NO_SUCH, f"Could not query value of {name}: attribute does not exist")
     for host, value in values.items():
@@ -145,7 +145,7 @@ def _query(call: ToolCall, client: Client) -> int:
 
 
 def _values(client: Client, node: str, name: str) -> dict[str, str]:
-    """The latest values of an attribute by node, also those that wait; empty where it was deleted."""
+    """Return an attribute's latest value on each node, including dampened updates. A deleted value is ""."""
     known = client.attributes_in_memory(node, name)
     values = {host: value for host, _, value in (*known.waiting, *known.values)}
     if not node or not values:
@@ -154,7 +154,7 @@ def _values(client: Client, node: str, name: str) -> dict[str, str]:
 
 
 def _in_status(client: Client, node: str, name: str) -> dict[str, str]:
-    """The values of an attribute that the CIB has, by node."""
+    """Return an attribute's value on each node, as stored in the CIB."""
     pair = f"transient_attributes/instance_attributes/nvpair[@name={literal(name)}]"
     return {
         state.get("uname", ""): found.get("value", "")

@@ -1,4 +1,4 @@
-"""What a command line of crm_attribute, crm_standby, crm_failcount or crm_master asks for."""
+"""Parse the command lines of crm_attribute, crm_standby, crm_failcount and crm_master."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ SECTIONS = ("crm_config", "nodes", "status", "rsc_defaults", "op_defaults")
 
 
 class AttributeRequest:
-    """What a command line asks for, in one place for all four tools."""
+    """A parsed request to query, set or delete an attribute, shared by the four attribute tools."""
 
     __slots__ = ("default", "delete", "identifier", "name", "node", "pattern", "quiet", "section", "set_id", "tag",
                  "told", "value")  # fmt: skip
@@ -57,7 +57,7 @@ class AttributeRequest:
 
 
 def tell_value(call: ToolCall, section: str, name: str, value: str) -> None:
-    """The answer, as agents take it apart."""
+    """Print an attribute value in the format that agents parse."""
     if call.as_xml:
         call.root.add("attribute", name=name, value=value, scope=section)
     elif call.given.has("quiet"):
@@ -67,11 +67,11 @@ def tell_value(call: ToolCall, section: str, name: str, value: str) -> None:
 
 
 def pass_over_words(call: ToolCall, words: list[str], backend: Callable[[], Backend]) -> None:
-    """Go on without words that are no options, as Pacemaker does.
+    """Ignore positional arguments, as Pacemaker does.
 
-    Raises UsageError for a node's name: `crm_standby -v on node2` would hit the node where it is typed.
+    Raise UsageError if one is a node name: `crm_standby -v on node2` would otherwise affect the local node.
     """
-    words = [word for word in words if word != call.given.get("name")]  # Hawk repeats that behind --delete-attr
+    words = [word for word in words if word != call.given.get("name")]  # Hawk repeats the name after --delete-attr
     if words and not call.given.has("node"):
         nodes = {name.lower() for name in read_copy(backend()).all_node_names()}
         if node := next((word for word in words if word.lower() in nodes), ""):
@@ -98,11 +98,11 @@ def _common(given: Parsed) -> AttributeRequest:
 
 
 def for_attribute(given: Parsed) -> AttributeRequest:
-    """What crm_attribute is asked for. Raises UsageError."""
+    """Build the request of crm_attribute. Raise UsageError for invalid options."""
     wanted = _common(given)
     lifetime = given.get("lifetime")
     if given.has("promotion"):
-        # The resource may follow as a word of its own, as an agent's environment may name it.
+        # The resource may be a separate argument, or come from the agent's environment.
         own = given.words.pop(0) if given.words and not given.get("promotion") else given.get("promotion")
         resource = own or os.environ.get("OCF_RESOURCE_INSTANCE")
         if not resource:
@@ -129,7 +129,7 @@ def for_attribute(given: Parsed) -> AttributeRequest:
 
 
 def for_standby(given: Parsed) -> AttributeRequest:
-    """The attribute standby, and its default. Raises UsageError."""
+    """Build the request of crm_standby. Raise UsageError for invalid options."""
     wanted = _common(given)
     wanted.name = "standby"
     wanted.section = "status" if given.get("lifetime") == "reboot" else "nodes"
@@ -141,7 +141,7 @@ def for_standby(given: Parsed) -> AttributeRequest:
 
 
 def for_failcount(given: Parsed) -> AttributeRequest:
-    """The resource whose fail counts are meant, as the name. Raises UsageError."""
+    """Build the request of crm_failcount, with the resource as its name. Raise UsageError for invalid options."""
     wanted = _common(given)
     resource = _resource(given, "--resource is required")
     if given.has("update"):
@@ -152,7 +152,7 @@ def for_failcount(given: Parsed) -> AttributeRequest:
 
 
 def for_master(given: Parsed) -> AttributeRequest:
-    """The promotion score of a resource. Raises UsageError."""
+    """Build the request of crm_master for a promotion score. Raise UsageError for invalid options."""
     wanted = _common(given)
     resource = _resource(given, "crm_master must be called from an OCF resource agent or with -r RSC")
     wanted.name = f"master-{resource}"
@@ -161,7 +161,7 @@ def for_master(given: Parsed) -> AttributeRequest:
 
 
 def _resource(given: Parsed, complaint: str) -> str:
-    """The resource that is named, or whose agent asks. Raises UsageError."""
+    """Return the resource from --resource or the agent's environment. Raise UsageError if neither names one."""
     resource = given.get("resource") or os.environ.get("OCF_RESOURCE_INSTANCE")
     if not resource:
         raise UsageError(complaint)

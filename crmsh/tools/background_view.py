@@ -1,4 +1,4 @@
-"""`crm_mon --daemonize`: a process in the background that keeps a file with the status up to date."""
+"""`crm_mon --daemonize`: a background process that periodically writes the status to a file."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _OWN = ("daemonize", "pid-file", "interval", "output-to", "as-html", "once")
 
 
 def keep_written(given: Parsed, options: tuple[Option, ...], write: Callable[[list[str]], int]) -> int:
-    """Begin it, and note its number where `--pid-file` says. `write`: `crm_mon` with these arguments."""
+    """Fork the background process and write its PID file. `write` runs `crm_mon` with the given arguments."""
     target = given.get("as-html") or given.get("output-to")
     if target in ("", "-"):
         raise UsageError("--daemonize needs to know which file to write: --output-to=FILE")
@@ -26,7 +26,7 @@ def keep_written(given: Parsed, options: tuple[Option, ...], write: Callable[[li
     need_own_process()
     note = Path(given.get("pid-file")) if given.get("pid-file") else None
     if note is not None and _is_running(note, target):
-        return exit_codes.OK  # an agent's start of what runs has to succeed
+        return exit_codes.OK  # an agent's start action must be idempotent
     new = f"{target}.{os.getpid()}"
     arguments = [*_repeated(given, options), "--one-shot", f"--output-to={new}"]
     process = os.fork()
@@ -42,7 +42,10 @@ def keep_written(given: Parsed, options: tuple[Option, ...], write: Callable[[li
 
 
 def _is_running(note: Path, target: str) -> bool:
-    """Raises Failure where the process of that note writes another file: nobody would know its number any more."""
+    """Return whether the PID file names a running crm_mon.
+
+    Raise Failure if that process writes to a different file, because its PID would be lost.
+    """
     try:
         process = int(note.read_text(encoding="ascii"))
         line = Path(f"/proc/{process}/cmdline").read_bytes()
@@ -62,7 +65,7 @@ def _repeated(given: Parsed, options: tuple[Option, ...]) -> list[str]:
 
 
 def _go_on(write: Callable[[], int], new: str, target: str, interval_s: float) -> None:
-    """Until somebody ends it. While the cluster does not answer, the file stays as it was."""
+    """Rewrite the status file until killed. The file is left unchanged while the cluster is unreachable."""
     try:
         os.setsid()
         nowhere = os.open(os.devnull, os.O_RDWR)
