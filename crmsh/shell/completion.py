@@ -45,7 +45,11 @@ def _candidates(session: ShellSession, words: list[Word], current: Word) -> list
 def _everywhere_candidates(session: ShellSession, name: str, words: list[str]) -> list[Completion]:
     """Return the completions for the arguments of `help` and `cd`."""
     if name == "cd":
-        above = [Completion("..", "one level up"), Completion("/", "the top"), Completion("-", "where one was before")]
+        above = [
+            Completion("..", "one level up"),
+            Completion("/", "the top level"),
+            Completion("-", "the previous level"),
+        ]
         return [] if words else above + [Completion(below, "level") for below in session.path[-1].below]
     if name not in ("help", "?"):
         return []
@@ -55,7 +59,7 @@ def _everywhere_candidates(session: ShellSession, name: str, words: list[str]) -
     return _level_candidates(found.level, nested=True) + (
         []
         if words
-        else [Completion("topics", "what there is to read"), *(Completion(topic, "topic") for topic in TOPICS)]
+        else [Completion("topics", "list the help topics"), *(Completion(topic, "topic") for topic in TOPICS)]
     )
 
 

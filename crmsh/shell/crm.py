@@ -36,26 +36,26 @@ else:
 OPTIONS = (
     Option("file", ("-f", "--file"), "read commands from FILE (- is standard input)", REQUIRED, "FILE"),
     Option("cib", ("-c", "--cib"), "start in the shadow CIB NAME", REQUIRED, "NAME"),
-    Option("display", ("-D", "--display"), "plain, color, color-always or uppercase", REQUIRED, "STYLE"),
-    Option("force", ("-F", "--force"), "answer yes to everything, commit in spite of errors"),
-    Option("no", ("-n", "--no"), "answer no to everything"),
-    Option("yes", ("-y", "--yes"), "answer yes to every question; errors still refuse"),
-    Option("dry-run", ("--dry-run",), "say what commands would change and what the cluster would do then; do nothing"),
-    Option("quiet", ("--ignore-warnings",), "tell no warnings"),
-    Option("wait", ("-w", "--wait"), "wait for the cluster after each command that changes something"),
-    Option("history", ("-H", "--history"), "let the history level read a report or a saved session", REQUIRED, "FILE"),
-    Option("debug", ("-d", "--debug"), "show the place in the program of an unexpected error"),
-    Option("regression", ("-R", "--regression-tests"), "write each line of a file before what comes of it"),
-    Option("option", ("-o", "--opt"), "set a preference", REQUIRED, "NAME=VALUE"),
+    Option("display", ("-D", "--display"), "output style: plain, color, color-always or uppercase", REQUIRED, "STYLE"),
+    Option("force", ("-F", "--force"), "answer yes to every question, skip safety checks and commit despite errors"),
+    Option("no", ("-n", "--no"), "answer no to every question"),
+    Option("yes", ("-y", "--yes"), "answer yes to every question, but keep the safety checks"),
+    Option("dry-run", ("--dry-run",), "show the changes and their effects without making them"),
+    Option("quiet", ("--ignore-warnings",), "do not print warnings"),
+    Option("wait", ("-w", "--wait"), "wait until the cluster is idle after each change"),
+    Option("history", ("-H", "--history"), "use a report or saved session for 'history'", REQUIRED, "FILE"),
+    Option("debug", ("-d", "--debug"), "show the traceback of an unexpected error"),
+    Option("regression", ("-R", "--regression-tests"), "echo each line of a script before its output"),
+    Option("option", ("-o", "--opt"), "set a shell option for this run", REQUIRED, "NAME=VALUE"),
     Option(
         "compgen",
         ("--compgen",),
-        "print what can follow: POINT is the place of the cursor in LINE",
+        "print the completions for LINE at cursor position POINT",
         REQUIRED,
         "POINT LINE",
     ),
     Option("version", ("--version",), "print the version"),
-    Option("help", ("-h", "--help"), "this text"),
+    Option("help", ("-h", "--help"), "show this help"),
 )
 CRMSH_VERSION = "5.0.0"
 """The crmsh release that this shell is compatible with. Scripts look for `crm X.Y.Z` in the version output."""
@@ -74,7 +74,9 @@ def main(argv: list[str] | None = None) -> int:
         sys.stderr.write(f"crm: {error}\n")
         return 2
     if given.has("help"):
-        sys.stdout.write(help_text("crm", "the cluster's shell", OPTIONS, "[options] [level] [command] [arguments]"))
+        sys.stdout.write(
+            help_text("crm", "the cluster management shell", OPTIONS, "[options] [level] [command] [arguments]")
+        )
         return 0
     if given.has("version"):
         sys.stdout.write(f"crm {CRMSH_VERSION} (Pacekeeper {VERSION})\n")
@@ -255,7 +257,10 @@ def _run_stream(session: ShellSession, text: str) -> int:
             echo.up_to(number)
             session.line_number = number
             if not run_line(session, line) and _chooses_cib(session, line):
-                session.error("the input ends here: what follows was meant for a shadow CIB that is not in use")
+                session.error(
+                    "the script was aborted, because its remaining commands were meant for a shadow CIB "
+                    "that could not be selected"
+                )
                 session.lacks_shadow = True
                 session.drop_copy()
                 break

@@ -23,7 +23,7 @@ CONTEXT = 1
 
 def unsupported() -> BackendError:
     """Return the error for a request that has no dry run."""
-    text = "--dry-run shows changes of the configuration only; this asks the cluster to act"
+    text = "--dry-run shows configuration changes only, but this command requests an action from the cluster"
     return BackendError(exit_codes.UNIMPLEMENTED, text)
 
 
@@ -102,4 +102,4 @@ def effects(before: bytes, after: bytes) -> list[str]:
     plan, known = steps_of(after), steps_of(before)
     found = [announced(step) for step in plan if step not in known]
     found += [f"no longer: {step.text}" for step in known if step not in plan]
-    return found or ["the cluster would do nothing on account of it"]
+    return found or ["the cluster would take no action"]

@@ -86,6 +86,6 @@ def keep(text: str, secrets: tuple[str, ...]) -> str:
         path = cache_directory() / "edited.crm"
         write_whole(path, masked, 0o600)
     except (Failure, OSError) as error:
-        return f"it could not be kept: {error}"
-    hidden = "; passwords are masked in it, and stay as they are in the configuration" if masked != data else ""
-    return f"it is in {path}: 'load update {path}' tries again{hidden}"
+        return f"the text could not be saved: {error}"
+    hidden = "; passwords are masked in the file, and loading it leaves them unchanged" if masked != data else ""
+    return f"the text is saved in {path}: to retry, run 'crm configure load update {path}'{hidden}"

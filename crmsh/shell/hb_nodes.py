@@ -22,20 +22,20 @@ ADD = Tool(
     formats=("text",),
     words=True,
     notes="""
-It prints for each the line that is to be typed there, as 'crm cluster add' does: with that the machine gets the
-cluster's files, and joins. Where one of the names is a node already, none is invited.
+Like 'crm cluster add', this prints a join command for each NODE. Run that command on the new machine to copy the
+cluster's files and join. If any NODE is already a cluster node, no machine is invited.
 """,
 )
 DELETE = Tool(
     "hb_delnode",
-    "take nodes out of the cluster for good",
+    "remove nodes from the cluster permanently",
     (),
     usage="NODE ...",
     formats=("text",),
     words=True,
     notes="""
-Run it on a node that stays. Where one of the names is no node, or resources run there, none is removed.
-'crm cluster remove' does the same, and asks before.
+Run this on a node that stays in the cluster. If any NODE is unknown or runs resources, no node is removed.
+'crm cluster remove' does the same, but asks for confirmation.
 """,
 )
 
@@ -53,7 +53,7 @@ def main_delete(argv: list[str] | None = None) -> int:
 def _add(call: ToolCall) -> int:
     names = _names(call)
     if known := [name for name in known_nodes(live_backend()) if name in names]:
-        raise Failure(exit_codes.ERROR, f"{', '.join(known)} can't be added: there is such a node already")
+        raise Failure(exit_codes.ERROR, f"cannot add {', '.join(known)}: already in the cluster")
     return max(crm.main(["cluster", "add", name]) for name in names)
 
 
@@ -63,7 +63,7 @@ def _delete(call: ToolCall) -> int:
 
 def _names(call: ToolCall) -> list[str]:
     if not call.given.words:
-        raise Failure(exit_codes.ERROR, f"which node? usage: {call.tool.name} NODE ...")
+        raise Failure(exit_codes.ERROR, f"no node was given; usage: {call.tool.name} NODE ...")
     return call.given.words
 
 

@@ -23,7 +23,7 @@ def source(session: ShellSession, arguments: list[str]) -> None:
     chosen = open_source(arguments[0])
     session.history = HistoryBrowser(chosen)
     nodes = ", ".join(node.name for node in chosen.nodes)
-    session.info(f"the history is that of {chosen.name} now, with {nodes}")
+    session.info(f"the history source is now {chosen.name} (nodes: {nodes})")
 
 
 def limit(session: ShellSession, arguments: list[str]) -> None:
@@ -49,7 +49,7 @@ def refresh(session: ShellSession, arguments: list[str]) -> None:
 def detail(session: ShellSession, arguments: list[str]) -> None:
     """Set the level of detail of log output."""
     if not is_number(arguments[0]):
-        raise CommandError(f"'{arguments[0]}' is no level of detail: 0 is what matters, 1 everything")
+        raise CommandError(f"invalid level of detail '{arguments[0]}': use 0 for important entries or 1 for all")
     history_of(session).detail = int(arguments[0])
 
 
@@ -74,7 +74,7 @@ def _expression(text: str) -> re.Pattern[str]:
     try:
         return re.compile(text)
     except re.error as error:
-        raise CommandError(f"'{text}' is no regular expression: {error}") from None
+        raise CommandError(f"invalid regular expression '{text}': {error}") from None
 
 
 def info(session: ShellSession, arguments: list[str]) -> None:
@@ -88,9 +88,9 @@ def info(session: ShellSession, arguments: list[str]) -> None:
         count = f"{len(own)} transitions, {own[0]} to {own[-1]}" if own else "no transitions"
         session.out(f"Node {node.name}: {count}; log: {node.log or 'none'}")
     if history.excluded:
-        session.out(f"Left out: {', '.join(history.excluded)}")
+        session.out(f"Excluded: {', '.join(history.excluded)}")
     if history.source.live:
-        session.info("other nodes' files are in reports: 'crm report DEST', then 'crm history source DEST'")
+        session.info("to include the other nodes, run 'crm report DEST', then 'crm history source DEST'")
 
 
 def saved_session(session: ShellSession, arguments: list[str]) -> None:
@@ -103,7 +103,7 @@ def saved_session(session: ShellSession, arguments: list[str]) -> None:
     verb, name = arguments
     if verb == "save":
         save(name, history_of(session), session.backend)
-        session.info(f"'crm -H {name} history' goes on with it")
+        session.info(f"to resume this session, run 'crm -H {name} history'")
     elif verb == "load":
         session.history = load(name)
     else:

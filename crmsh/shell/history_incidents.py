@@ -120,7 +120,7 @@ def _ask(session: ShellSession, arguments: list[str]) -> _Asked:
         nodes = known_nodes(session.backend) if source.live and session.backend.live else []
     told = account.gather(source, nodes, int(since * 1000), int((history.until or now) * 1000))
     for node, why in told.missing.items():
-        session.warning(f"what only {node} has seen is missing: {why}")
+        session.warning(f"incidents recorded only on {node} are missing: {why}")
     services = _services(session, source)
     if not names:
         return _Asked(told, form, list(dict.fromkeys(services.values())), is_all=True)

@@ -35,7 +35,7 @@ def show_entries(
             session.out(entry.line)
             shown = True
     if not shown:
-        session.info(f"nothing in the time frame ({history.frame_text}); 'limit' chooses another one")
+        session.info(f"no log entries in the time frame ({history.frame_text}); use 'limit' to change it")
 
 
 def log(session: ShellSession, arguments: list[str]) -> None:

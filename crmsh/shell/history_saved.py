@@ -51,7 +51,7 @@ def _place(name: str, *, exists: bool = True) -> Path:
     Raise Failure if the name is invalid or a required session is missing.
     """
     if not re.fullmatch(r"\w[\w.-]*", name):
-        raise Failure(exit_codes.USAGE, f"'{name}' is no name of a session: letters, digits, '.', '-' and '_' make one")
+        raise Failure(exit_codes.USAGE, f"invalid session name '{name}': use letters, digits, '.', '-' and '_'")
     if exists and name not in saved_names():
         raise Failure(exit_codes.NO_SUCH, f"there is no saved session '{name}'{did_you_mean(name, saved_names())}")
     return _directory() / name
@@ -92,7 +92,7 @@ def load(name: str) -> HistoryBrowser:
             tuple(choices["excluded"]), choices["detail"],
         )  # fmt: skip
     except (OSError, ValueError, KeyError) as error:
-        raise Failure(exit_codes.DATA_ERROR, f"{place} can't be read: {error}") from None
+        raise Failure(exit_codes.DATA_ERROR, f"cannot read {place}: {error}") from None
 
 
 def delete(name: str) -> None:

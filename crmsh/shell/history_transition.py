@@ -43,7 +43,7 @@ def peinputs(session: ShellSession, arguments: list[str]) -> None:
 def _range(word: str) -> tuple[int, int]:
     first, colon, last = word.partition(":")
     if not is_number(first) or (colon and not is_number(last)):
-        raise CommandError(f"'{word}' is no number and no range such as 440:444")
+        raise CommandError(f"'{word}' is not a number or a range such as 440:444")
     return int(first), int(last or first)
 
 
@@ -112,7 +112,7 @@ def latest(session: ShellSession, arguments: list[str]) -> None:
         try:
             wait_until_idle(session)
         except BackendError:
-            session.info("the cluster does not run on this node: this is the last that it did")
+            session.info("the cluster is not running on this node: showing the last recorded transition")
     transition(session, [])
     _part(session, "log", [])
 

@@ -163,7 +163,7 @@ class Toolbar:
         document = self._prompt.default_buffer.document
         lines = list(typed_lines(document.text))
         if len(lines) > LINES_MAX:
-            return f"{len(lines)} lines: Enter runs them, Ctrl-C drops them"
+            return f"{len(lines)} lines: Enter runs them, Ctrl-C discards them"
         before = [line for begin, line in lines if begin <= document.cursor_position]
         try:
             said = remark(self._session, before[-1], self._ask)

@@ -137,7 +137,9 @@ def known_options(
     if keyword in ("primitive", "rsc_template") and block in ("", "params"):
         return _parameters(session, texts, ask)
     if keyword == "order":
-        return [KnownOption("symmetrical", "whether they stop in the reverse order", "true", values=("true", "false"))]
+        return [
+            KnownOption("symmetrical", "whether the resources stop in reverse order", "true", values=("true", "false"))
+        ]
     return []
 
 

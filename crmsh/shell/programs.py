@@ -29,7 +29,7 @@ def edit_file(path: str, preferred: str) -> None:
             editor = subprocess.Popen([*shlex.split(program), path])
         editor.wait()
     except (OSError, ValueError) as error:
-        text = f"the editor '{program}' cannot be run: {error}: 'options editor PROGRAM' names another"
+        text = f"the editor '{program}' cannot be run: {error}: choose another with 'crm options editor PROGRAM'"
         raise Failure(exit_codes.NOT_INSTALLED, text) from None
     except BaseException:
         if editor is not None:
@@ -71,8 +71,8 @@ def draw(graph: str, name: str, form: str = "") -> None:
         done = subprocess.run(["dot", f"-T{form}"], input=graph.encode(), capture_output=True, check=False)
     except OSError:
         text = (
-            f"drawing {form} needs the program dot: install the package graphviz, "
-            f"or leave the text with '{TEXT}' and draw it elsewhere: dot -T{form} FILE"
+            f"rendering {form} requires the program dot: install the package graphviz, or save the graph "
+            f"in the format '{TEXT}' and render it elsewhere with: dot -T{form} FILE"
         )
         raise Failure(exit_codes.NOT_INSTALLED, text) from None
     if done.returncode:

@@ -18,25 +18,25 @@ from pengine.local_zone import zone_here
 
 DEFAULT_FRAME_S = 12 * 3600
 OPTIONS = (
-    Option("from", ("-f", "--from"), "begin of the time frame (12 hours ago)", REQUIRED, "TIME"),
-    Option("to", ("-t", "--to"), "its end (now)", REQUIRED, "TIME"),
-    Option("nodes", ("-n", "--nodes"), "only these nodes (all that the configuration has)", REQUIRED, "NODES"),
-    Option("single", ("-S", "--single-node"), "only this node"),
+    Option("from", ("-f", "--from"), "start of the time range (default: 12 hours ago)", REQUIRED, "TIME"),
+    Option("to", ("-t", "--to"), "end of the time range (default: now)", REQUIRED, "TIME"),
+    Option("nodes", ("-n", "--nodes"), "collect from these nodes (default: all)", REQUIRED, "NODES"),
+    Option("single", ("-S", "--single-node"), "collect from this node only"),
     Option("user", ("-u", "--user"), "log in to other nodes as this user", REQUIRED, "USER"),
-    Option("ssh", ("-X", "--ssh-options"), "further options of ssh", REQUIRED, "OPTIONS"),
-    Option("log", ("-l", "--log"), "the cluster's log, where ha.cf does not name it", REQUIRED, "FILE"),
-    Option("extra", ("-E", "--extra-log"), "a further log", REQUIRED, "FILE"),
-    Option("no-messages", ("-M", "--no-messages"), "without the system's log"),
-    Option("sanitize", ("-s", "--sanitize"), "mask secrets: always done; -s PATTERN DEST is -p PATTERN DEST"),
-    Option("pattern", ("-p", "--pattern"), "mask the values of these names too (secret_*)", REQUIRED, "PATTERN"),
-    Option("looked-for", ("-L", "--look-for"), "list lines of the logs that fit this, too", REQUIRED, "REGEX"),
-    Option("directory", ("-d", "--directory"), "leave a directory, no .tar.bz2"),
+    Option("ssh", ("-X", "--ssh-options"), "additional options for ssh", REQUIRED, "OPTIONS"),
+    Option("log", ("-l", "--log"), "the cluster log, if ha.cf does not name it", REQUIRED, "FILE"),
+    Option("extra", ("-E", "--extra-log"), "include an additional log file", REQUIRED, "FILE"),
+    Option("no-messages", ("-M", "--no-messages"), "omit the system log"),
+    Option("sanitize", ("-s", "--sanitize"), "mask secrets (always on); '-s PATTERN DEST' means '-p PATTERN DEST'"),
+    Option("pattern", ("-p", "--pattern"), "also mask parameters that match, such as secret_*", REQUIRED, "PATTERN"),
+    Option("looked-for", ("-L", "--look-for"), "also list log lines that match REGEX", REQUIRED, "REGEX"),
+    Option("directory", ("-d", "--directory"), "create a directory instead of a .tar.bz2 archive"),
     Option("replace", ("-Z", "--replace"), "replace DEST if it exists"),
-    Option("quick", ("-Q", "--quick"), "without the search for causes"),
-    Option("crmsh", ("--for-crmsh",), "in the form that the history of crmsh's own crm reads"),
+    Option("quick", ("-Q", "--quick"), "skip the analysis of the logs"),
+    Option("crmsh", ("--for-crmsh",), "use the format that crmsh's history commands read"),
     Option("stream", ("--stream",), ""),
     Option("no-editor", ("-D", "--no-editor"), ""),
-    Option("verbose", ("-v", "--verbose"), "say what is collected, and how long each node takes"),
+    Option("verbose", ("-v", "--verbose"), "show the progress and the time taken for each node"),
 )
 PACKED = ".tar.bz2"
 COLLECTORS = {"__slave": "COMPRESS HB_REPORT DATA:::", "__collector": "COMPRESS CRM_REPORT DATA:::"}
@@ -65,7 +65,7 @@ def read_request(arguments: list[str]) -> ReportRequest:
     try:
         re.compile(looked_for)
     except re.error as error:
-        raise UsageError(f"-L: '{looked_for}' is no regular expression: {error}") from None
+        raise UsageError(f"-L: invalid regular expression '{looked_for}': {error}") from None
     name = words[0] if words else time.strftime("crm-report-%Y-%m-%d-%H%M%S")
     # crmsh's history level calls the installed `crm` with this combination of options.
     is_crmsh = given.has("replace") and given.has("quick") and _CTIME.fullmatch(given.get("from")) is not None
@@ -102,7 +102,7 @@ def read_collection(collector: str, words: list[str]) -> ReportRequest:
             told = _Collection(*times, tuple(pairs.get("EXTRA_LOGS", "").split()), tuple(patterns))
         since, until = int(told.from_time), int(told.to_time or time.time() + 1)
     except (ValueError, OverflowError, msgspec.MsgspecError) as error:
-        raise UsageError(f"{collector} is for crmsh's own report, which names a time frame: {error}") from None
+        raise UsageError(f"{collector} is used internally by crmsh and requires a time range: {error}") from None
     # crmsh's list includes logs that may not exist, and its own configuration files.
     logs = tuple(name for name in told.extra_log_list if os.path.isfile(name) and not name.startswith("/etc/"))
     return ReportRequest(

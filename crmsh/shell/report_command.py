@@ -59,7 +59,7 @@ def report(session: ShellSession, arguments: list[str]) -> None:
     if request.for_crmsh and not request.analysis:
         return  # any output would appear in crmsh's own, and refer to a file that crmsh deletes
     session.out(str(made))
-    session.info(f"'crm history source {made}' looks into it; {ANALYSIS} in it says what was found")
+    session.info(f"run 'crm history source {made}' to examine the report; its file {ANALYSIS} summarises the findings")
 
 
 def _say_nothing(_: str) -> None:
@@ -75,7 +75,7 @@ def make_report(backend: Backend, request: ReportRequest, tell: Tell = _say_noth
     if target.exists() and not request.replace:
         raise Failure(exit_codes.EXISTS, f"{target} exists: name another destination, or replace it with -Z")
     if target.is_dir() and not (target / ANALYSIS).is_file():
-        raise Failure(exit_codes.EXISTS, f"{target} is a directory that holds no report: it is not replaced")
+        raise Failure(exit_codes.EXISTS, f"{target} is a directory but not a report, so it was not replaced")
     here = os.uname().nodename
     try:
         above = target.absolute().parent
@@ -85,7 +85,7 @@ def make_report(backend: Backend, request: ReportRequest, tell: Tell = _say_noth
             top.mkdir(mode=0o700)
             wanted = _nodes(backend, request, here)
             problems = []
-            tell(f"collecting what is on {', '.join(wanted)}")
+            tell(f"collecting data from {', '.join(wanted)}")
             if here in wanted:
                 with told_about(top / here, tell):
                     problems = [f"{here}: {problem}" for problem in _own_part(top, here, request, backend)]
@@ -131,7 +131,7 @@ def _analysis(top: Path, request: ReportRequest, problems: list[str]) -> list[st
     """Return the lines of the report's summary, analysis.txt."""
     zone = zone_here()
     frame = f"{show_time(request.since, zone)} to {show_time(request.until, zone)}"
-    lines = [f"What happened from {frame}", f"Made on {os.uname().nodename}", ""]
+    lines = [f"Cluster report from {frame}", f"Created on {os.uname().nodename}", ""]
     if problems:
         lines += ["Missing:", *(f"  {problem}" for problem in problems), ""]
     if not request.analysis:

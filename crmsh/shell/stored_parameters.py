@@ -38,12 +38,12 @@ def text_of(wizards: Sequence[Wizard], given: Mapping[str, str]) -> str:
         f"{name}: {' and '.join(w.name for w in wizards)} has no such parameter" for name in given if name not in known
     ]:
         raise WizardError(problems)
-    lines = ["# A parameter without a value counts as not given. 'template apply' makes the configuration."]
+    lines = ["# Parameters without a value are ignored. Run 'crm template apply' to apply this configuration."]
     for wizard in wizards:
         lines += ["", f"[{wizard.name}]"]
         for slot in slots(wizard):
             required = " (required)" if slot.required and slot.part is None else ""
-            example = f", as {slot.parameter.example}" if slot.parameter.example else ""
+            example = f", for example {slot.parameter.example}" if slot.parameter.example else ""
             value = given.get(slot.name, wizard.name if slot.name == "id" else "")
             lines += [f"# {slot.parameter.summary}{required}{example}", f"{slot.name} = {value}".rstrip()]
     return "".join(f"{line}\n" for line in lines)

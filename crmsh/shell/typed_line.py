@@ -115,7 +115,7 @@ def _unknown(level: Level, word: Word) -> Remark:
     known = [*level.below, *level.commands]
     if level.is_object is not None:
         known += OBJECT_WORDS
-    return Remark(f"'{word.text}' is no command here{did_you_mean(word.text, known)}", word.start)
+    return Remark(f"'{word.text}' is not a command at this level{did_you_mean(word.text, known)}", word.start)
 
 
 def _of_command(session: ShellSession, found: FoundCommand, words: list[Word]) -> Remark:
@@ -123,7 +123,7 @@ def _of_command(session: ShellSession, found: FoundCommand, words: list[Word]) -
     assert command is not None
     given = words[found.place + 1 :]
     if command.maximum is not None and len(given) > command.maximum + 1:  # allow one trailing option, such as -y
-        return Remark(f"too many words: usage: {command.usage}", given[command.maximum].start)
+        return Remark(f"too many arguments: usage: {command.usage}", given[command.maximum].start)
     kinds = _NAMED.get(command.arguments[0]) if command.arguments else None
     if given and kinds and given[0].text[:1] not in "-@":
         names = session.copy.names(*kinds)

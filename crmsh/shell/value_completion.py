@@ -129,21 +129,33 @@ node_utilization = node_value("utilization")
 
 def drill(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     """Complete the nodes and options of `cluster drill` that are compatible with the preceding arguments."""
-    steps = {"--move": "for real: standby, and back", "--stop": "for real: its software", "--reset": "for real"}
-    chance = {"--random": "HOURS of random faults, in a simulator", "--seed": "one NUMBER of these again"}
+    steps = {
+        "--move": "live drill: put a node in standby",
+        "--stop": "live drill: stop the cluster on a node",
+        "--reset": "live drill: fence a node",
+    }
+    chance = {"--random": "simulate HOURS of random faults", "--seed": "replay the simulation with seed NUMBER"}
     if not chance.keys().isdisjoint(before):
-        left = {} if before[-1] in chance else chance | {"--json": "for programs"}
+        left = {} if before[-1] in chance else chance | {"--json": "JSON output"}
         return [Completion(word, about) for word, about in left.items() if word not in before]
     if before and before[-1] in steps:
         return source(session, "node")
     if before[-1:] in (["--ask"], ["--accept"]):
         return []
     if steps.keys().isdisjoint(before):
-        options = {"--pairs": "pairs of nodes, too", "--json": "for programs", **({} if before else steps | chance)}
-        options["--accept"] = "a LOSS that does not count for the exit code"
+        options = {
+            "--pairs": "also predict the loss of node pairs",
+            "--json": "JSON output",
+            **({} if before else steps | chance),
+        }
+        options["--accept"] = "exclude a LOSS from the exit status"
         nodes = source(session, "node")
     else:
-        options = {"--ask": "a command that asks a service", "--json": "for programs", "--dry-run": "only look"}
+        options = {
+            "--ask": "a command that checks a service",
+            "--json": "JSON output",
+            "--dry-run": "only check the preconditions",
+        }
         nodes = []
     return [
         *nodes,
@@ -175,15 +187,15 @@ def new_cluster(_session: ShellSession, before: list[str], _text: str) -> list[C
     if before and before[-1] in ("-i", "--interface"):
         return [Completion(each.device, f"{each.address}/{each.prefix}") for each in networks(list(interfaces()))]
     if before[-1:] == ["--engine"]:
-        return [Completion("heartbeat", "needs nothing else"), Completion("corosync", "for cluster filesystems")]
+        return [Completion("heartbeat", "the native stack"), Completion("corosync", "for cluster filesystems")]
     if "qdevice" in before:
         options = ("--qnetd-hostname", "--qdevice-port", "--qdevice-algo", "--qdevice-tie-breaker", "--qdevice-tls")
         return [] if before[-1] in options else [Completion(option) for option in options]
     return [
-        Completion("-y", "ask nothing"),
+        Completion("-y", "do not prompt"),
         Completion("-n", "name"),
         Completion("-i", "network"),
         Completion("--valid"),
-        Completion("--engine", "what the nodes hear each other by"),
-        *([] if before else [Completion("qdevice", "a third machine's vote, on Corosync")]),
+        Completion("--engine", "the cluster stack"),
+        *([] if before else [Completion("qdevice", "add a Corosync quorum device")]),
     ]

@@ -18,31 +18,31 @@ from manage.ground.options import REQUIRED, Option, UsageError
 
 TOOL = Tool(
     "attrd_updater",
-    "attributes of nodes",
+    "set, query and delete transient node attributes",
     (
-        Option("name", ("-n", "--name"), "the attribute", REQUIRED, "NAME"),
+        Option("name", ("-n", "--name"), "name of the attribute", REQUIRED, "NAME"),
         Option("pattern", ("-P", "--pattern"), "with -U or -D: all attributes that match", REQUIRED, "REGEX"),
         Option("update", ("-U", "--update", "-v"), "set this value", REQUIRED, "VALUE"),
-        Option("update-both", ("-B", "--update-both"), "set this value; as --update", REQUIRED, "VALUE"),
-        Option("update-delay", ("-Y", "--update-delay"), "accepted: each update says how long it waits"),
+        Option("update-both", ("-B", "--update-both"), "same as --update", REQUIRED, "VALUE"),
+        Option("update-delay", ("-Y", "--update-delay"), "ignored: pass --delay with each update"),
         Option("query", ("-Q", "--query"), "print the value"),
         Option("delete", ("-D", "--delete"), "remove the attribute"),
-        Option("refresh", ("-R", "--refresh"), "accepted: what belongs into the CIB is there already"),
-        Option("delay", ("-d", "--delay"), "let it count when no node has changed it for so long", REQUIRED, "TIME"),
-        Option("set", ("-s", "--set"), "the set to write to", REQUIRED, "ID"),
+        Option("refresh", ("-R", "--refresh"), "ignored: the CIB is already up to date"),
+        Option("delay", ("-d", "--delay"), "write only after the attribute is stable for TIME", REQUIRED, "TIME"),
+        Option("set", ("-s", "--set"), "the attribute set to write to", REQUIRED, "ID"),
         Option("node", ("-N", "--node"), "the node (default: this one)", REQUIRED, "NODE"),
         Option("all", ("-A", "--all"), "print the value of every node"),
-        Option("lifetime", ("-l", "--lifetime"), "reboot or forever", REQUIRED, "WHEN"),
+        Option("lifetime", ("-l", "--lifetime"), "lifetime: reboot or forever", REQUIRED, "WHEN"),
         Option(
-            "private", ("-p", "--private"), "keep a new attribute out of the CIB: it moves nothing, and counts at once"
+            "private", ("-p", "--private"), "keep a new attribute out of the CIB, so that it does not affect placement"
         ),
-        Option("wait", ("-W", "--wait"), "accepted: an update is in force when the tool ends", REQUIRED, "WHERE"),
+        Option("wait", ("-W", "--wait"), "ignored: the tool always waits for the update", REQUIRED, "WHERE"),
         Option("utilization", ("-z", "--utilization"), ""),
-        Option("quiet", ("-q", "--quiet"), "print no answer besides a value"),
-        Option("section", ("-S",), "accepted, with a word or without: attributes are in the status"),
+        Option("quiet", ("-q", "--quiet"), "print the value only"),
+        Option("section", ("-S",), "ignored, as is a section name after it"),
     ),
     words=True,
-    refused={"utilization": "capacities are permanent: use 'crm_attribute --utilization'"},
+    refused={"utilization": "utilization attributes are permanent: use 'crm_attribute --utilization'"},
 )
 NO_SUCH, UNSAFE = 105, 107
 WAITS = ("no", "local", "cluster")
@@ -71,7 +71,7 @@ def _answer(call: ToolCall) -> int:
         raise UsageError("--pattern works with -U, -B and -D; a query needs --name")
     if changes and not is_live():
         text = "this would change the running cluster, but CIB_file or CIB_shadow names a copy"
-        raise Failure(UNSAFE, f"{text}: 'crm_attribute -l reboot' changes that")
+        raise Failure(UNSAFE, f"{text}: use 'crm_attribute -l reboot' to change the copy")
     with Client.connect(user=acting_user()) as client:
         pass_over_words(call, given.words[1 if given.has("section") else 0 :], open_backend)
         if not changes:
@@ -117,7 +117,9 @@ def _matching(call: ToolCall, client: Client) -> list[str]:
     try:
         pattern = re.compile(call.given.get("pattern"))
     except re.error as error:
-        raise UsageError(f"--pattern '{call.given.get('pattern')}' is no regular expression: {error}") from None
+        raise UsageError(
+            f"--pattern '{call.given.get('pattern')}' is not a valid regular expression: {error}"
+        ) from None
     node = _this(call, client)
     known = client.attributes_in_memory(node)
     names = [name for _, name, _ in (*known.values, *known.waiting)]

@@ -12,30 +12,30 @@ from manage.backend import Backend
 from manage.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
 
 OPTIONS = (
-    Option("name", ("-n", "--name", "--attr-name"), "the attribute", REQUIRED, "NAME"),
-    Option("pattern", ("-P", "--pattern"), "all attributes that match", REQUIRED, "REGEX"),
-    Option("promotion", ("-p", "--promotion"), "the promotion score of a resource", OPTIONAL, "RSC"),
+    Option("name", ("-n", "--name", "--attr-name"), "name of the attribute", REQUIRED, "NAME"),
+    Option("pattern", ("-P", "--pattern"), "select all attributes that match", REQUIRED, "REGEX"),
+    Option("promotion", ("-p", "--promotion"), "select a resource's promotion score", OPTIONAL, "RSC"),
     Option("query", ("-G", "--query", "--get-value"), "print the value"),
     Option("update", ("-v", "--update", "--attr-value"), "set this value", REQUIRED, "VALUE"),
     Option("delete", ("-D", "--delete", "--delete-attr"), "remove the attribute"),
     Option("list-options", ("--list-options",), "print known options", REQUIRED, "cluster"),
-    Option("all", ("-a", "--all"), "with --list-options: those for developers too"),
+    Option("all", ("-a", "--all"), "with --list-options: include advanced options"),
     Option("node", ("-N", "--node", "-U", "--node-uname"), "the node (default: this one)", REQUIRED, "NODE"),
     Option("type", ("-t", "--type"), "crm_config, nodes, status, rsc_defaults, op_defaults", REQUIRED, "SECTION"),
-    Option("lifetime", ("-l", "--lifetime"), "reboot or forever", REQUIRED, "WHEN"),
-    Option("set", ("-s", "--set-name"), "the set to write to", REQUIRED, "ID"),
+    Option("lifetime", ("-l", "--lifetime"), "lifetime: reboot or forever", REQUIRED, "WHEN"),
+    Option("set", ("-s", "--set-name"), "the attribute set to write to", REQUIRED, "ID"),
     Option("id", ("-i", "--id", "--attr-id"), "the id of the attribute", REQUIRED, "ID"),
-    Option("default", ("-d", "--default"), "print this where there is none", REQUIRED, "VALUE"),
-    Option("utilization", ("-z", "--utilization"), "a capacity instead of an attribute"),
-    Option("score", ("--score",), "accepted: value++ and value+=N always add"),
-    Option("wait", ("-W", "--wait"), "accepted: a change is in force when the tool ends", REQUIRED, "no|local|cluster"),
+    Option("default", ("-d", "--default"), "print VALUE if the attribute is not set", REQUIRED, "VALUE"),
+    Option("utilization", ("-z", "--utilization"), "select a utilization attribute"),
+    Option("score", ("--score",), "ignored: value++ and value+=N always add"),
+    Option("wait", ("-W", "--wait"), "ignored: the tool always waits for the change", REQUIRED, "no|local|cluster"),
     Option("inhibit", ("-!", "--inhibit-policy-engine"), ""),
     Option("quiet", ("-q", "--quiet", "-Q"), "print the value only"),
     Option("resource", ("-r", "--resource", "--resource-id"), "the resource", REQUIRED, "RSC"),
     Option("operation", ("--operation",), "fail counts of this operation only", REQUIRED, "NAME"),
     Option("interval", ("-I", "--interval"), "the interval of the operation", REQUIRED, "TIME"),
 )
-REFUSED = {"inhibit": "the policy engine runs after every change: set maintenance-mode=true for the time of yours"}
+REFUSED = {"inhibit": "the scheduler runs after every change: set maintenance-mode=true while you make your changes"}
 MISSING = "Error performing operation: No such device or address"
 SECTIONS = ("crm_config", "nodes", "status", "rsc_defaults", "op_defaults")
 
@@ -75,7 +75,7 @@ def pass_over_words(call: ToolCall, words: list[str], backend: Callable[[], Back
     if words and not call.given.has("node"):
         nodes = {name.lower() for name in read_copy(backend()).all_node_names()}
         if node := next((word for word in words if word.lower() in nodes), ""):
-            raise UsageError(f"'{node}' belongs to no option; for that node say --node {node}")
+            raise UsageError(f"unexpected argument '{node}'; to select that node, use --node {node}")
     call.pass_over(words)
 
 
@@ -116,11 +116,13 @@ def for_attribute(given: Parsed) -> AttributeRequest:
     if given.has("type"):
         wanted.section = {"reboot": "status", "forever": "nodes"}.get(given.get("type"), given.get("type"))
         if wanted.section == "tickets":
-            raise UsageError("-t tickets: a ticket's attributes are not kept here; expected " + ", ".join(SECTIONS))
+            raise UsageError("-t tickets is not supported (use crm_ticket); expected " + ", ".join(SECTIONS))
         if wanted.section not in SECTIONS:
             raise UsageError(f"Invalid value '{given.get('type')}' for -t/--type, expected {', '.join(SECTIONS)}")
         if wanted.node and wanted.section not in ("nodes", "status") and (wanted.delete or wanted.value is not None):
-            raise UsageError(f"--node {wanted.node}: what is in {wanted.section} holds for all nodes; leave one out")
+            raise UsageError(
+                f"--node {wanted.node} cannot be combined with --type {wanted.section}, which applies to all nodes"
+            )
     elif lifetime:
         wanted.section = "status" if lifetime == "reboot" else "nodes"
     elif wanted.node or given.has("promotion") or given.has("utilization") or wanted.pattern:

@@ -21,7 +21,7 @@ def keep_written(given: Parsed, options: tuple[Option, ...], write: Callable[[li
     """Fork the background process and write its PID file. `write` runs `crm_mon` with the given arguments."""
     target = given.get("as-html") or given.get("output-to")
     if target in ("", "-"):
-        raise UsageError("--daemonize needs to know which file to write: --output-to=FILE")
+        raise UsageError("--daemonize requires --output-to=FILE")
     interval_s = max(seconds(given.get("interval", USUAL_INTERVAL), "--interval"), 1)
     need_own_process()
     note = Path(given.get("pid-file")) if given.get("pid-file") else None
@@ -54,7 +54,10 @@ def _is_running(note: Path, target: str) -> bool:
     if b"crm_mon" not in line:
         return False
     if os.fsencode(target) + b"\0" not in line:
-        raise Failure(exit_codes.ERROR, f"{note}: process {process} does this already, for another file than {target}")
+        raise Failure(
+            exit_codes.ERROR,
+            f"{note}: crm_mon is already running as process {process}, with an output file other than {target}",
+        )
     return True
 
 
