@@ -97,7 +97,7 @@ def _answer(call: ToolCall) -> int:
     try:
         result = _run(call.given)
     except BackendError as error:
-        # A request that makes no sense is no fault of the program, whatever the code is called.
+        # An invalid request has the exit code of a software error, but must not be described as one.
         what = _REASONS.get(error.rc) or exit_codes.text_of(error.rc)
         if error.rc == exit_codes.EXISTS:
             call.write(_failed_update(call.given))
@@ -118,7 +118,7 @@ _REASONS = {
 
 
 def _failed_update(given: Parsed) -> str:
-    """What could not be created, in the form in which programs look for it."""
+    """Return Pacemaker's `failed` XML for an object that already exists. Programs parse this output."""
     thing = parse_xml(_input(given, "create"))
     failed = new_element("failed", {})
     attributes = {"object-type": tag_of(thing), "operation": "cib_create", "reason": _REASONS[exit_codes.EXISTS]}
@@ -159,7 +159,7 @@ def _run(given: Parsed) -> str:
 
 
 def _access(command: str, given: Parsed, backend: Backend) -> str:
-    """What a user may do, shown on the document as this tool's own user sees it."""
+    """Return the CIB, as visible to the caller, annotated with the permissions of --user."""
     user, form = given.get("user"), given.get("show-access") or "auto"
     if command != "query":
         raise UsageError(f"--show-access goes with --query, not with --{command}")
@@ -212,7 +212,8 @@ def _request(command: str, given: Parsed) -> Request:
     if not section and xml and operation in _PLACED:
         section = _section_of(xml)
         if operation == "delete" and section in CONFIGURATION_SECTIONS and _is_bare(xml, section):
-            section = "configuration"  # within itself, a section stands for the children that it names
+            # Delete the section itself. Within its own scope, the request would delete only the listed children.
+            section = "configuration"
     return Request(
         operation,
         section=section,
@@ -231,7 +232,7 @@ _OPERATIONS: dict[str, OperationName] = {
     "patch": "patch", "replace": "replace", "delete": "delete",
 }  # fmt: skip
 _PLACED = ("create", "modify", "replace", "delete")
-"""Operations whose object tells by its name in which section it belongs."""
+"""Operations for which the section can be inferred from the object's tag."""
 
 
 def _ask_node(given: Parsed, backend: Backend) -> str:
@@ -239,7 +240,7 @@ def _ask_node(given: Parsed, backend: Backend) -> str:
 
 
 def _commit(given: Parsed, backend: Backend) -> str:
-    """Carry out a transaction."""
+    """Apply a transaction atomically."""
     try:
         requests = read_transaction(_input(given, "commit-transaction"))
     except CibError as error:
@@ -253,14 +254,14 @@ def _commit(given: Parsed, backend: Backend) -> str:
 
 
 def _placed(request: Request) -> Request:
-    """The request with the section where its object belongs, if it names none."""
+    """Return the request with its section inferred from the object, unless it already has one."""
     if request.section or not request.xml or request.op not in _PLACED:
         return request
     return replace(request, section=_section_of(request.xml))
 
 
 def _scope(given: Parsed) -> str:
-    """The section that is meant. Raises Failure for one that does not exist."""
+    """Return the --scope section. Raise Failure if there is no such section."""
     name = given.get("scope")
     if name and name not in ("cib", "all") and name not in SECTIONS:
         near = did_you_mean(name, sorted(SECTIONS)) or f"; sections: {', '.join(sorted(SECTIONS))}"
@@ -269,7 +270,7 @@ def _scope(given: Parsed) -> str:
 
 
 def _listed(found: bytes, given: Parsed, *, live: bool) -> str:
-    """The answer to a query, for people; a cluster's has the words of `membership_words`, a file's is as it is."""
+    """Format a query result. For the live CIB, membership timestamps are converted by `membership_words`."""
     answer = parse_xml(found)
     if given.has("node-path"):
         return "".join(f"{path.get('id')}\n" for path in descendants(answer) if path.tag == "xpath-query-path")
@@ -279,7 +280,7 @@ def _listed(found: bytes, given: Parsed, *, live: bool) -> str:
 
 
 def _section_of(xml: bytes) -> str:
-    """Where an object belongs that is given without a scope."""
+    """Return the CIB section in which an XML object belongs."""
     try:
         tag = tag_of(parse_xml(xml))
     except MalformedXml as error:
@@ -303,7 +304,7 @@ def _input(given: Parsed, command: str) -> bytes:
 
 
 def _standard_input(given: Parsed) -> bytes:
-    """It can be read once only, though a refused object is shown again: so it is kept with what this call was given."""
+    """Return standard input, cached because a rejected object is printed again."""
     if given.standard_input is None:
         given.standard_input = standard_input()
     return given.standard_input
@@ -311,7 +312,7 @@ def _standard_input(given: Parsed) -> bytes:
 
 def _empty(schema: str) -> str:
     document = empty_document()
-    # It is there to be given to a cluster, whose own first document has epoch 0.
+    # Start above epoch 0, so that this CIB can replace a new cluster's initial one.
     document.root.set("epoch", "1")
     if schema:
         if schema not in schema_names():

@@ -1,8 +1,6 @@
-"""`cl_status`: what the classic Heartbeat said of itself, in its words and with its exit codes.
+"""`cl_status`: Heartbeat's status tool, with its original output and exit codes.
 
-Monitoring calls it often, so it loads little.
-
-Source: the manual page cl_status(1), and the answers of Heartbeat 3.0.6.
+Monitoring calls this tool often, so it imports little. Source: cl_status(1) and the output of Heartbeat 3.0.6.
 """
 
 from __future__ import annotations
@@ -32,9 +30,9 @@ else:
     hb_moves = on_demand("crmsh.tools.hb_moves")
 
 OK, NO, WRONG, UNKNOWN = 0, 1, 11, 13
-"""Exit codes: the answer is no, dead or offline; a wrong name or sub-command; a link that is not there."""
+"""Exit codes: success; no, dead or offline; invalid name or sub-command; unknown link."""
 _WEIGHT = "100"
-"""What Heartbeat says where no weight is given; here all votes count the same."""
+"""Heartbeat's default node weight. In Pacekeeper all votes are equal."""
 _PROCESSES = ("crmd", "lrmd")
 _SUBCOMMANDS = """
 Sub-commands:
@@ -75,7 +73,7 @@ def main(argv: list[str] | None = None) -> int:
 
 
 class HeartbeatFacts:
-    """What ha.cf and the running heartbeat say."""
+    """The ha.cf configuration together with the running daemon's status."""
 
     def __init__(self, config: HaConfig, status: Status) -> None:
         self.config, self.status = config, status
@@ -86,13 +84,13 @@ class HeartbeatFacts:
         return (*self.config.nodes, *self.config.ping)
 
     def kind(self, node: str) -> str:
-        """Raises Failure for a node that is none."""
+        """Return "normal" or "ping". Raise Failure for an unknown node."""
         if node not in self.nodes:
             raise Failure(WRONG, f"'{node}' is no node: expected one of {', '.join(self.nodes)}")
         return "ping" if node in self.config.ping else "normal"
 
     def state(self, node: str) -> str:
-        """In the words of Heartbeat."""
+        """Return a node's state in Heartbeat's terms: active, up, dead or ping."""
         if self.kind(node) == "ping":
             return "ping"
         if self.status.view is not None and node in self.status.view.names:
@@ -100,7 +98,7 @@ class HeartbeatFacts:
         return "up" if any(node in link.peers_heard for link in self.status.links) else "dead"
 
     def links(self, node: str) -> dict[str, str]:
-        """The state of each link, by its interface; that to a ping node is called as the node."""
+        """Return the state of each link to a node, keyed by interface. A ping link is named after its ping node."""
         is_ping = self.kind(node) == "ping"
         found: dict[str, str] = {}
         for link in self.status.links:
@@ -150,7 +148,7 @@ def _is_running(call: ToolCall) -> int:
 
 
 def _resources(call: ToolCall) -> int:
-    share = hb_moves.share_held()  # which needs all that reads a CIB
+    share = hb_moves.share_held()  # loaded on demand, because it imports the CIB code
     call.say(f"resources on this node: {share}\n" if call.given.has("readable") else f"{share}\n")
     return OK
 
@@ -204,7 +202,7 @@ def _node_site(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) ->
 
 
 def _client(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
-    """Of this node's processes heartbeat knows the state; a node in the view has both."""
+    """Print whether a daemon is online. On other members, crmd and lrmd are assumed to be running."""
     node, client = words[:2]
     is_online = client in _PROCESSES and cluster.state(node) == "active"
     if node == cluster.status.node:
@@ -213,7 +211,7 @@ def _client(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> in
 
 
 def _parameter(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
-    """As it stands in ha.cf, else what is in force without it."""
+    """Print the value of an ha.cf directive, or its default."""
     name = words[0]
     config = cluster.config
     known = {
@@ -225,7 +223,7 @@ def _parameter(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) ->
     with open(NodeDirectories.from_environment().config / "ha.cf", encoding="utf-8", errors="replace") as file:
         for line in lines_of(file.read()):
             directive, _, value = line.partition("#")[0].strip().partition(" ")
-            if directive not in ("node", "stonith", "stonith_host"):  # of which there are many, and some are secret
+            if directive not in ("node", "stonith", "stonith_host"):  # these can repeat, and some contain secrets
                 known[directive] = value.strip()
     if config.engine == "corosync" and name in OF_THE_RING:
         raise Failure(NO, f"Corosync is the engine: {OF_THE_RING[name]}")
@@ -255,7 +253,7 @@ _ANSWERS: dict[str, tuple[int, Callable[[ToolCall, HeartbeatFacts, Sequence[str]
     "hbparameter": (1, _parameter),
     "parameter": (1, _parameter),
 }
-"""How many names each needs, and what answers."""
+"""The number of arguments and the handler of each sub-command."""
 
 if __name__ == "__main__":
     sys.exit(main())

@@ -1,4 +1,4 @@
-"""`python -m crmsh.tools.cluster_queries trials|restart`: answers `heartbeat.cluster_queries` in JSON."""
+"""The helper process of `heartbeat.cluster_queries`. It prints trial reload results or restart risks as JSON."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from manage.ground.failure import Failure
 
 
 def main(subject: str) -> int:
-    """Print the answer, or the reason why there is none."""
+    """Print the query result as JSON, or an error message, and return the exit code."""
     answer: object
     try:
         with Client.connect(NodeDirectories.from_environment()) as client:

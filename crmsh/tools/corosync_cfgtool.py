@@ -1,4 +1,4 @@
-"""`corosync-cfgtool`: the links between the nodes, in the form in which monitoring reads them, and a reload."""
+"""`corosync-cfgtool` for the native stack: print link status in Corosync's format, or reload the configuration."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def _answer(call: ToolCall) -> int:
 
 
 def reload_files(client: Client) -> list[str]:
-    """Have all members do what `heartbeat reload` does, with quorum or without. Raises Failure, ClientError."""
+    """Reload the configuration files on all members, even without quorum. Raise Failure or ClientError on error."""
     done = client.change_files(None, force=True)
     if done.problems:
         raise Failure(exit_codes.ERROR, "not all members have taken their files", done.problems)
@@ -94,7 +94,7 @@ def _tell_links(call: ToolCall, seen: ClusterSeen) -> int:
     for number, ring in found:
         address, names = ring.address, ring.silent
         state = f"FAULTY: nothing is heard of {', '.join(names)}" if names else "active with no faults"
-        # Corosync has no blanks before the tabs, without which ha_cluster_exporter finds no link.
+        # Corosync prints no spaces before the tabs, but ha_cluster_exporter needs them to find the links.
         call.say(f"RING ID {number}\n\tid \t= {address}\n\tstatus \t= ring {number} {state}\n")
     return _FAULTY if any(ring.silent for _, ring in found) else exit_codes.OK
 

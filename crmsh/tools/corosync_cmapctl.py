@@ -1,4 +1,4 @@
-"""`corosync-cmapctl`: name, nodes, times and votes of the cluster, as `pcs`, agents and checks ask Corosync."""
+"""`corosync-cmapctl` for the native stack: the cluster name, nodes, timeouts and votes as cmap keys."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from manage.ground.options import REQUIRED, Option, UsageError
 _ONLY_READ = "this cluster is configured by 'crm'"
 _UNBLOCK = ["quorum.cancel_wait_for_all", "u8", "1"]
 _UNBLOCK_LOOKS = 10
-"""The messaging layer hears of a confirmation a moment after the tool that gave it has ended."""
+"""How often to poll for quorum. The messaging layer learns of a fencing confirmation after a short delay."""
 TOOL = Tool(
     "corosync-cmapctl",
     "what Corosync's tool tells of the cluster",
@@ -48,7 +48,7 @@ TOOL = Tool(
 
 
 class KeyValue(NamedTuple):
-    """With the type that Corosync has for it."""
+    """A cmap value and its Corosync type."""
 
     kind: str
     text: str
@@ -88,7 +88,10 @@ def _line(key: str, value: KeyValue) -> str:
 
 
 def _unblock(words: list[str]) -> int:
-    """`pcs quorum unblock` confirms first that the absent nodes are off, and that is what ends the waiting here."""
+    """Succeed once the cluster has stopped waiting for absent nodes.
+
+    `pcs quorum unblock` has already confirmed that they are down, which ends the wait.
+    """
     if words != _UNBLOCK:
         raise Failure(exit_codes.UNIMPLEMENTED, f"option --set: {_ONLY_READ}")
     for _ in range(_UNBLOCK_LOOKS):
@@ -100,7 +103,7 @@ def _unblock(words: list[str]) -> int:
 
 
 def _waits(seen: ClusterSeen) -> bool:
-    """Whether there are votes enough, and yet no quorum before others have come."""
+    """Return whether the partition has enough votes, but lacks quorum until other nodes have joined."""
     quorum = seen.status.quorum
     return not quorum.quorate and quorum.votes >= (1 if quorum.expected == 2 else votes_needed(quorum))
 
@@ -116,7 +119,7 @@ def _track(call: ToolCall, is_wanted: Callable[[str], bool]) -> None:
 
 
 def values_of(seen: ClusterSeen) -> dict[str, KeyValue]:
-    """By the keys of cmap_keys(7), as far as something here means the same."""
+    """Return the cmap_keys(7) keys that have an equivalent in the native stack."""
     status, here = seen.status, set(seen.members)
     found: dict[str, KeyValue] = {}
 
@@ -136,7 +139,7 @@ def values_of(seen: ClusterSeen) -> dict[str, KeyValue]:
     put("quorum.expected_votes", status.quorum.expected)
     put("quorum.two_node", int(status.quorum.expected == 2), "u8")
     if status.deadtime_ms:
-        # A silent node is lost after deadtime, and as long the others may take to agree on a view without it.
+        # Detecting a lost node takes deadtime, and agreeing on the new view may take as long again.
         for key in ("totem.consensus", "totem.token"):
             put(f"runtime.config.{key}", status.deadtime_ms)
             put(key, status.deadtime_ms)

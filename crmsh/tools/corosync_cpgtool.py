@@ -1,4 +1,4 @@
-"""`corosync-cpgtool`: the members of the view, as the one process group that a cluster on Corosync has, too."""
+"""`corosync-cpgtool` for the native stack: show the membership as a single process group."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`corosync-quorumtool`: quorum and votes, in the form in which monitoring, `pcs` and crmsh read them."""
+"""`corosync-quorumtool` for the native stack, with the output that monitoring, pcs and crmsh parse."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def _tell(call: ToolCall, seen: ClusterSeen) -> None:
 
 
 def _confirm_votes(call: ToolCall, seen: ClusterSeen) -> None:
-    """What is so already can be asked for. Fewer votes would let both halves of a split cluster go on."""
+    """Accept a vote setting only if it changes nothing. Lowering the expected votes could cause split brain."""
     given, expected = call.given, seen.status.quorum.expected
     if given.has("nodeid"):
         seen.name_of(given.get("nodeid"))

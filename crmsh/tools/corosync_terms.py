@@ -1,4 +1,4 @@
-"""A cluster on our own engine in the terms of Corosync's tools: nodes with ids, links with numbers."""
+"""Describe a native-stack cluster in Corosync's terms, with node ids and numbered links."""
 
 from __future__ import annotations
 
@@ -19,35 +19,35 @@ from ipc import exit_codes
 from manage.ground.failure import Failure
 
 LOOK_S = 0.5
-"""So often a tool that follows the cluster looks at it."""
+"""The polling interval of tools that watch the cluster."""
 
 
 class ClusterSeen(Struct, frozen=True):
-    """From this node, at one moment."""
+    """A snapshot of the membership, quorum and links as seen from this node."""
 
     status: Status
     ids: dict[str, str]
-    """Of the nodes that may be members, by name, in the order of the configuration."""
+    """The ids of the cluster nodes by name, in configuration order."""
     name: str
     rings: list[Ring]
 
     @property
     def own_id(self) -> str:
-        """0 while the configuration does not have this node."""
+        """This node's id, or "0" if it is not in the configuration yet."""
         return self.ids.get(self.status.node, "0")
 
     @property
     def members(self) -> list[str]:
-        """By their ids."""
+        """The names of the members, sorted by node id."""
         names = self.status.view.names if self.status.view else ()
         return sorted(names, key=lambda name: (len(self.ids.get(name, "")), self.ids.get(name, "")))
 
     def addresses(self, name: str) -> list[str]:
-        """Those that are known of a node, in the order of the links."""
+        """Return a node's known addresses in link order."""
         return [ring.addresses[name] for ring in self.rings if name in ring.addresses]
 
     def name_of(self, identity: str) -> str:
-        """The node with this id. Raises Failure."""
+        """Return the name of the node with this id. Raise Failure if there is none."""
         for name, own in self.ids.items():
             if own == identity:
                 return name
@@ -55,7 +55,7 @@ class ClusterSeen(Struct, frozen=True):
 
 
 def look() -> ClusterSeen:
-    """Ask this node's daemons. Raises Failure, ClientError."""
+    """Query the local daemons for a snapshot. Raise Failure or ClientError if they are unreachable."""
     status = ask_heartbeat(exit_codes.ERROR)
     if status is None:
         raise Failure(exit_codes.ERROR, "heartbeat does not run on this machine, or does not answer")
@@ -63,7 +63,7 @@ def look() -> ClusterSeen:
 
 
 def changes() -> Iterator[ClusterSeen]:
-    """The cluster as it is, and again whenever it is another. It ends only by raising what `look` raises."""
+    """Yield the current snapshot and then each changed one, until a query fails."""
     need_own_process()
     before = None
     while True:

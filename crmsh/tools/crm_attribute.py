@@ -1,6 +1,6 @@
-"""`crm_attribute`, `crm_standby`, `crm_failcount`, `crm_master`: one attribute of a node or of the cluster.
+"""`crm_attribute`, `crm_standby`, `crm_failcount` and `crm_master`: manage a node attribute or cluster property.
 
-Agents call them in their monitors, so attributes are found by XPath: a running cluster is not asked for its whole CIB.
+Agents call these tools in their monitor actions, so they query by XPath instead of fetching the whole CIB.
 """
 
 from __future__ import annotations
@@ -94,7 +94,7 @@ def _carry_out(call: ToolCall, wanted: AttributeRequest) -> int:
 
 
 def _path(wanted: AttributeRequest, section: str, node: str = "") -> str:
-    """To each `nvpair` that may be meant, in a section and, where it is one of nodes, of this node."""
+    """Return the XPath of the candidate `nvpair` elements in a section, restricted to `node` where that applies."""
     name = "" if wanted.pattern and section not in _SET_TAGS else wanted.name
     conditions = {"../@id": wanted.set_id, "@name": name, "@id": wanted.identifier}
     pair = "nvpair" + "".join(f"[{key}={literal(value)}]" for key, value in conditions.items() if value)
@@ -113,13 +113,13 @@ def _pairs(wanted: AttributeRequest, backend: Backend, section: str, node: str =
         if error.rc != exit_codes.NO_SUCH:
             raise
         if not backend.live:
-            backend.read()  # a file that is missing has this code too
+            backend.read()  # raise the real error if the file is missing, which has the same code
         return []
     return [element for element in descendants(parse_xml(found)) if element.tag == "nvpair"]
 
 
 def _meant(wanted: AttributeRequest, pairs: list[Element]) -> dict[str, Element]:
-    """Of each name the first: that which is asked for, or those which the pattern matches."""
+    """Return the first `nvpair` for the requested name, or for each name that matches the pattern."""
     if not wanted.pattern or wanted.section in _SET_TAGS:
         return {wanted.name: pairs[0]} if pairs else {}
     try:
@@ -133,7 +133,7 @@ def _meant(wanted: AttributeRequest, pairs: list[Element]) -> dict[str, Element]
 
 
 def _is_for_controller(wanted: AttributeRequest, backend: Backend) -> bool:
-    """Whether it is about one plain attribute in a running cluster, which knows its nodes and adds to values itself."""
+    """Return whether the controller can handle the request directly: one ordinary attribute in a live cluster."""
     return backend.live and not wanted.pattern and wanted.tag == "instance_attributes"
 
 
@@ -156,7 +156,7 @@ def _print(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> None:
     tell_value(call, sections[0], wanted.name, wanted.default)
 
 
-# --- changing them
+# --- changing attributes
 
 
 def _new_value(old: str | None, value: str) -> str:
@@ -187,13 +187,13 @@ def _change_option(call: ToolCall, wanted: AttributeRequest, backend: Backend) -
             return
     edit(backend, lambda copy: _write_option(copy, wanted))
     if wanted.delete and found and not wanted.quiet:
-        # What the caller named by its id is not told again; the other tools' users read what was found by the name.
+        # Like Pacemaker, print the id only if the attribute was selected by name.
         identifier = found[0].get("id") if not wanted.identifier else "(null)"
         call.say(f"Deleted {wanted.section} option: id={identifier} name={wanted.name}\n")
 
 
 def _replication(wanted: AttributeRequest, found: list[Element], value: str) -> Request:
-    """Such a property is set in the one form that is also taken from remote machines and containers."""
+    """Build the request for a replication property, in the only form accepted from remote nodes and containers."""
     set_id = wanted.set_id or DEFAULT_SET_IDS[_KEYWORDS[wanted.section]]
     pair = {"id": found[0].get("id", "") if found else f"{set_id}-{wanted.name}", "name": wanted.name, "value": value}
     change = new_element("nvpair", pair) if found else new_element(_SET_TAGS[wanted.section], id=set_id)
@@ -247,7 +247,7 @@ def _change_of_node(call: ToolCall, wanted: AttributeRequest, backend: Backend) 
 
 
 def _tell_deleted(call: ToolCall, wanted: AttributeRequest, pair: Element) -> None:
-    """Of a running cluster's status nothing is said: agents pass on what the tool prints."""
+    """Report a deleted attribute. Callers skip this for live transient attributes, because agents log the output."""
     inside = f" set={wanted.set_id}" if wanted.set_id else ""
     call.inform(f"Deleted {wanted.section} attribute: id={pair.get('id', '')}{inside} name={pair.get('name', '')}\n")
 
@@ -259,7 +259,7 @@ def _write_of_node(wanted: AttributeRequest, node: str, name: str, value: str | 
         set_attribute(copy, node_element(copy, node), name, value, wanted.tag, wanted.set_id)
 
 
-# --- fail counts, and what options there are
+# --- fail counts and option listing
 
 
 def _failcount(call: ToolCall) -> int:

@@ -1,4 +1,4 @@
-"""`crm_diff`: the difference between two configurations, and its application to one."""
+"""`crm_diff`: compare two XML documents, or apply a patch to one."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ TOOL = Tool(
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; 0 for no difference or an applied one, 1 for a difference or one that does not fit."""
+    """Run the tool. Return 0 if the documents are equal or the patch was applied, and 1 if they differ."""
     return run(TOOL, argv, _answer)
 
 
@@ -66,7 +66,7 @@ def _compare(call: ToolCall, old: Document, new: Document) -> int:
         return exit_codes.OK
     patch = Patch(changes)
     if versions:
-        # What has no version counts as 1, so that a difference always has both.
+        # A missing version field counts as 1, so that a patch always has source and target versions.
         source, target = (
             CibVersion.of({name: document.root.get(name, "1") for name in VERSION_ATTRIBUTES})
             for document in (old, new)
@@ -77,7 +77,7 @@ def _compare(call: ToolCall, old: Document, new: Document) -> int:
 
 
 def _take_versions(old: Document, new: Document) -> None:
-    """Let the new document have the version of the old one, so that no difference of them is found."""
+    """Copy the old document's version to the new one, so that the comparison ignores versions."""
     for name in VERSION_ATTRIBUTES:
         version = old.root.get(name)
         if version is None:

@@ -1,4 +1,4 @@
-"""`crm_error`: say what an exit code or a return code means. Agents call it, so it imports little."""
+"""`crm_error`: describe an exit code or a return code. Agents call this tool, so it imports little."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ TOOL = Tool(
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; 0, or 64 for what is no number."""
+    """Run the tool. Return 0, or 64 if an argument is not a number."""
     return run(TOOL, argv, _answer)
 
 
@@ -70,7 +70,7 @@ def _return_code(code: int) -> tuple[str, str]:
 
 
 def _legacy_code(code: int) -> tuple[str, str]:
-    """Of older versions: the sign does not matter."""
+    """Return the name and description of a legacy Pacemaker return code, ignoring its sign."""
     name = LEGACY.get(abs(code))
     if name is None:
         return _return_code(abs(code))

@@ -103,7 +103,7 @@ def main(argv: list[str] | None = None) -> int:
         return _answer(call, file_backend(file) if file else open_backend(), _wants_colours())
 
     code = run_tool(TOOL, argv, answer)
-    # Leaving the live view by Ctrl-C is no failure.
+    # Ctrl-C is the normal way to leave the live view.
     return exit_codes.OK if code == INTERRUPTED else code
 
 
@@ -112,7 +112,7 @@ def _wants_colours() -> bool:
 
 
 def status_text(backend: Backend) -> str:
-    """What ran where, without the times at its top. Raises Failure."""
+    """Return the status text without its header. Raise Failure on error."""
     out, err = StringIO(), StringIO()
     code = run(["-1", "-r", "-D"], backend, out, err, colours=False)
     if code:
@@ -121,13 +121,13 @@ def status_text(backend: Backend) -> str:
 
 
 def run(arguments: list[str], backend: Backend, out: TextIO, err: TextIO, *, colours: bool) -> int:
-    """As `main`, on a given CIB and given streams."""
+    """Run crm_mon like `main`, with the given backend and output streams."""
     with redirect_stdout(out), redirect_stderr(err):
         return run_tool(TOOL, arguments, lambda call: _answer(call, backend, colours))
 
 
 def add_resources(root: XmlTag, backend: Backend, node: str = "") -> None:
-    """Put the resources of a CIB into an envelope: all, or those on a node. Raises BackendError or CibError."""
+    """Add all resources, or those on `node`, to XML output. Raise BackendError or CibError on error."""
     status, options = read_status(backend.parsed()), ShowOptions(sections={"resources"}, inactive=not node)
     if node:
         options.only_nodes = nodes_named(status, node)
@@ -149,7 +149,7 @@ def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
     if not backend.live:
         show_options.sections -= {"unserved"} - _asked_for(given)
     simple = given.has("simple")
-    # A pipe or a file gets one picture after the other only where that was asked for: not with an answer in a form.
+    # Only text output is refreshed continuously. Structured formats are printed once.
     if backend.live and not given.has("once") and call.form in ("text", "console") and not simple:
         need_own_process()
         return live_view.watch(
@@ -235,12 +235,12 @@ def _change_sections(sections: set[str], value: str, include: bool, options: Sho
 def _rendered(
     call: ToolCall, data: Document | bytes, options: ShowOptions, live: LiveParts | None, colours: bool
 ) -> str:
-    """The status in the form that is wanted; empty for XML in its envelope, which the frame writes."""
+    """Render the status in the requested format. For standard XML, fill in `call.root` and return ""."""
     given = call.given
     with_services = call.form == "json" or (call.form != "xml" and {"services", "unserved"} & options.sections)
     status = served.read_served(data) if with_services else read_status(data)
     if live is None:
-        # A file shows what its text says, as the classic tool does.
+        # For a file, omit the advice so that the output matches Pacemaker's.
         status.advice = []
     else:
         live.complete(status)
@@ -283,7 +283,7 @@ def _xml(call: ToolCall, status: ClusterStatus, options: ShowOptions) -> str:
 
 
 def _simple(status: ClusterStatus) -> str:
-    """One line: OK with counts, or WARN with what is wrong."""
+    """Return the one-line Nagios status: OK with counts, or WARN with the problems."""
     online = [node for node in status.nodes if node.online and not node.standby]
     standby = [node.name for node in status.nodes if node.standby]
     offline = [node.name for node in status.nodes if not (node.online or node.is_unwanted)]
@@ -311,7 +311,7 @@ _COLOURS = (
 
 
 def coloured(text: str) -> str:
-    """The text with its telling words in colour."""
+    """Return the status text with its state keywords coloured."""
     codes = dict(_COLOURS)
     pattern = re.compile(
         "|".join(rf"(?<![\w-]){re.escape(word)}(?![\w-])" for word, _ in _COLOURS).replace(

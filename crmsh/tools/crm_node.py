@@ -45,7 +45,7 @@ def _answer(call: ToolCall) -> int:
     if not chosen:
         raise UsageError("Must supply a command option: -n, -i, -l, -p, -q, -N ID or -R NAME")
     command = chosen[-1]
-    # An agent asks for its own name at every call: the environment of the executor tells it without the cluster.
+    # Agents often ask for the local node name. The executor provides it in the environment, which saves a query.
     if command == "name" and (name := os.environ.get("OCF_RESKEY_CRM_meta_on_node")):  # noqa: SIM112
         _tell_name(call, name)
         return 0
@@ -107,7 +107,7 @@ def _from_nodes(command: str, call: ToolCall, client: Client) -> int:
 def _remove(call: ToolCall) -> int:
     name = call.given.get("remove")
     if call.given.words:
-        raise stray_words(call.given.words)  # whoever names two nodes would take both for removed
+        raise stray_words(call.given.words)  # a user who names two nodes would assume that both were removed
     if not call.given.has("force"):
         raise Failure(UNSAFE, "The supplied command is considered dangerous: use --force to go on")
     remove_node_everywhere(open_backend(), name, force=True)

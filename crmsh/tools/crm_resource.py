@@ -1,4 +1,4 @@
-"""`crm_resource`: list, locate, move, clean up resources; their parameters."""
+"""`crm_resource`: list, locate, move and clean up resources, and manage their parameters."""
 
 from __future__ import annotations
 
@@ -142,7 +142,7 @@ _ON_THIS_NODE = (
     "show-metadata",
 )
 _ABOUT_THE_STATUS = ("list", "list-raw", "list-cts", "locate", "why", "get-parameter", "digests", "restart", "fail")
-"""Those that would take a node that is not known for one where nothing runs."""
+"""Commands that must validate --node, because an unknown node would look like a node without resources."""
 _OF_AGENTS = ("class", "agent", "provider", "option")
 _PROMOTED = {True: "Promoted", False: ""}
 
@@ -183,7 +183,7 @@ def _answer(call: ToolCall) -> int:
 
 
 def _check_node(call: ToolCall, backend: Backend, action: str) -> None:
-    """Refuse a node that an action can't heed: it would hit others than the one that is named."""
+    """Reject --node if the node is unknown, or if the command would ignore it and affect other nodes."""
     node = call.given.get("node")
     if not node:
         return
@@ -267,7 +267,7 @@ def _locate(call: ToolCall, backend: Backend) -> int:
 
 
 def _get_value(call: ToolCall, backend: Backend) -> int:
-    """With a node, a parameter is what the agent gets there, by the rules that hold. Others are alike on all nodes."""
+    """Print a value. With --node, an agent parameter is evaluated with the rules that apply on that node."""
     given = call.given
     is_of_agent = not any(given.has(key) for key in ("meta", "utilization", "element", "set-name", "nvpair"))
     if not given.get("node") or not is_of_agent:
@@ -324,7 +324,7 @@ def _constraints(call: ToolCall, backend: Backend) -> int:
 
 
 def _constrained(copy: WorkingCopy, call: ToolCall) -> str:
-    """The resource whose constraints are meant: what contains the one that is named, unless forced."""
+    """Return the resource whose constraints to list: the outermost parent or, with --force, the resource itself."""
     element = found_resource(copy, call.given.get("resource"))
     while not call.given.has("force") and (parent := parent_of(element)) is not None and parent.tag in CONTAINERS:
         element = parent
@@ -333,7 +333,7 @@ def _constrained(copy: WorkingCopy, call: ToolCall) -> str:
 
 def _agents(call: ToolCall, backend: Backend) -> int:
     if call.given.has("list-standards"):
-        # pcs looks through all of these for 'IPaddr2', and takes what is there once only; 'crm ra classes' has them all
+        # Omit the heartbeat class: pcs resolves a name such as IPaddr2 only if it is unique across all classes.
         names = [name for name in standards() if name != "heartbeat"]
         listed, each = call.root.add("list", name="standards", count=len(names)), "item"
     elif call.given.has("list-ocf-providers"):
@@ -363,7 +363,7 @@ def _metadata(call: ToolCall, backend: Backend) -> int:
     except BackendError as error:
         if error.rc != exit_codes.DISCONNECT:
             raise
-        # Programs that edit a file ask too, where there is no cluster.
+        # Programs that edit a CIB file also need metadata, possibly without a running cluster.
         standard, _, rest = agent.partition(":")
         provider, _, kind = rest.rpartition(":")
         text = metadata_text(standard, provider, kind)

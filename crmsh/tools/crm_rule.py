@@ -1,4 +1,4 @@
-"""`crm_rule`: say whether rules of the configuration are in effect at a time."""
+"""`crm_rule`: check whether date rules are in effect at a given time."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ TOOL = Tool(
 
 
 class _Undecided(Exception):
-    """Nobody can say whether the rule is in effect."""
+    """Raised when it cannot be determined whether a rule is in effect."""
 
     def __init__(self, rc: int, reason: str) -> None:
         super().__init__(reason)
@@ -96,7 +96,7 @@ def _document(call: ToolCall) -> Element:
 
 
 def _check(root: Element, name: str, context: RuleContext) -> tuple[int, str]:
-    """Return exit code and sentence for a rule; only a single condition about dates has an answer without a node."""
+    """Return the exit code and message for a rule. Only rules with exactly one date expression are supported."""
     rule = next((element for element in root.iter("rule") if element.get("id") == name), None)
     if rule is None:
         raise _Undecided(exit_codes.NO_SUCH, "Rule not found")
@@ -107,7 +107,7 @@ def _check(root: Element, name: str, context: RuleContext) -> tuple[int, str]:
         raise _Undecided(exit_codes.UNIMPLEMENTED, reason)
     pattern = conditions[0].find("date_spec")
     if pattern is not None and pattern.get("years") is None:
-        # Whatever returns each year is never over, nor is it still to come.
+        # A condition that recurs every year is neither expired nor pending.
         raise _Undecided(exit_codes.UNIMPLEMENTED, "Rule must either not use date_spec, or use date_spec with years=")
     condition = parse_date_condition(conditions[0], context.zone)
     order = compare_with_date(condition, context)

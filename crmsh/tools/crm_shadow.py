@@ -1,4 +1,4 @@
-"""`crm_shadow`: configurations to try changes in, which leave the cluster as it is until they are committed."""
+"""`crm_shadow`: manage shadow CIBs, in which changes can be tested before they are committed to the cluster."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ TOOL = Tool(
     usage="query|command [options]",
 )  # fmt: skip
 NAMED = ("create", "create-empty", "commit", "delete", "reset", "switch")
-"""Commands that name the copy they are for; all others are for the one in use."""
+"""Commands that take a shadow name. The others use the active shadow CIB."""
 COMMANDS = frozenset({*NAMED, "which", "display", "diff", "file", "edit"})
 
 
@@ -66,7 +66,7 @@ def _answer(call: ToolCall) -> int:
     except Failure as error:
         if not call.as_xml or isinstance(error, BackendError):
             raise
-        # Its sentences belong together, so they are one error.
+        # Keep a multi-line message in a single XML error element.
         sys.stdout.write(finish(call.root, error.rc, [f"{TOOL.name}: {error.text}"]))
         call.whole = True
         return error.rc
@@ -105,7 +105,7 @@ def _commanded(call: ToolCall, command: str, name: str) -> int:
 
 
 def _checked(name: str) -> str:
-    """The name of a copy, which is a part of its file's. Raises UsageError."""
+    """Return a shadow name after checking that it is valid in a file name. Raise UsageError if not."""
     if not name or "/" in name or "\0" in name:
         raise UsageError(f"'{name}' can't be the name of a shadow configuration: expected one without '/'")
     return name
@@ -152,7 +152,7 @@ def _diff(call: ToolCall, name: str) -> int:
 
 
 def _edit(name: str) -> int:
-    """Let the user's editor have the file; what comes out of it must be a CIB."""
+    """Open a shadow CIB in the user's editor, then check that it still parses."""
     _content(name)
     path = shadow_path(name)
     editor = os.environ.get("EDITOR") or "vi"
@@ -197,7 +197,7 @@ def _commit(call: ToolCall, name: str) -> int:
     active = _active()
     section = "" if call.given.has("all") else "configuration"
     try:
-        # --force says that the loss is meant; it does not let a partition without quorum write.
+        # --force only confirms the overwrite. It does not allow a write without quorum.
         active.apply([Request("replace", section, xml=content)])
     except BackendError as error:
         text = f"Could not commit shadow instance '{name}' to the CIB: {error.text}"
@@ -219,7 +219,7 @@ def _delete(call: ToolCall, name: str) -> int:
 
 
 def _begin(call: ToolCall, name: str, *, switch: bool) -> int:
-    """Let the user work on the copy: in a shell where it is in use, or by saying how. Returns the shell's status."""
+    """Start a shell that uses the shadow CIB and return its exit status, or print how to select the shadow CIB."""
     if not call.given.has("batch") and not call.as_xml and sys.stdin.isatty():
         return _shell(call, name)
     lead = (
@@ -231,7 +231,7 @@ def _begin(call: ToolCall, name: str, *, switch: bool) -> int:
 
 def _shell(call: ToolCall, name: str) -> int:
     shell = os.environ.get("SHELL") or "/bin/sh"
-    # Without its start files, which would set the prompt that tells where one is.
+    # Skip the start-up files, which would overwrite the shadow prompt.
     options = ["--norc", "--noprofile"] if os.path.basename(shell) == "bash" else []
     call.say(f"This shell works on the shadow configuration {name}; leave it with Ctrl+D\n")
     sys.stdout.flush()
@@ -252,12 +252,12 @@ def _instruct(call: ToolCall, text: str) -> None:
 
 
 def _in_use() -> str:
-    """The copy that the environment names; empty: none."""
+    """Return the shadow name in CIB_shadow, or ""."""
     return os.environ.get("CIB_shadow", "")  # noqa: SIM112
 
 
 def _active() -> Backend:
-    """Where the cluster's CIB is: CIB_file, or the cluster of this node; never a copy. Raises Failure."""
+    """Open CIB_file or the live CIB, ignoring CIB_shadow. Raise Failure if the file does not exist."""
     environment = {key: value for key, value in os.environ.items() if key != "CIB_shadow"}
     path = environment.get("CIB_file")
     if path and path != "-" and not os.path.exists(path):
@@ -270,7 +270,7 @@ def _active_content() -> bytes:
 
 
 def _content(name: str) -> bytes:
-    """What a copy holds. Raises Failure."""
+    """Return the contents of a shadow CIB. Raise Failure if it cannot be read."""
     try:
         return read_whole(shadow_path(name))
     except OSError as error:
@@ -299,7 +299,7 @@ def _refuse_existing(call: ToolCall, name: str) -> None:
 
 
 def _danger(command: str, does: str, victim: str, name: str) -> Failure:
-    """The refusal of what can't be undone, unless --force says that it is meant."""
+    """Return the error for a destructive command that was given without --force."""
     what = "active cluster configuration" if victim == "cluster" else f"specified {victim}"
     lines = [f"The {command} command {does} the {what}."]
     active = _in_use()

@@ -1,4 +1,4 @@
-"""`crm_simulate`: what the cluster would do in a situation, without doing it."""
+"""`crm_simulate`: show what the cluster would do in a given state, without changing anything."""
 
 from __future__ import annotations
 
@@ -42,15 +42,15 @@ from pengine.transition.graph_dot import graph_to_dot
 from pengine.transition.graph_xml import graph_to_xml
 from pengine.unpack import unpack_element
 
-# What `crm_simulate` reads and writes: files, standard streams, the CIB that its environment names.
+# Input and output: files, standard streams and the CIB selected by the environment.
 
 
 Store = Callable[[Element], None]
-"""Puts a document into the place of another."""
+"""A function that writes a document back to its source."""
 
 
 def read(source: str) -> bytes:
-    """Return the bytes of a source, unpacked. Raises Failure."""
+    """Return the decompressed contents of a source. Raise Failure if it cannot be read."""
     if source == LIVE:
         return open_backend().read()
     if source == STANDARD_INPUT:
@@ -59,14 +59,14 @@ def read(source: str) -> bytes:
 
 
 def name_of(source: str) -> str:
-    """Return what people are told of a source."""
+    """Return the name of a source for use in messages."""
     return {LIVE: "the cluster's CIB", STANDARD_INPUT: "standard input"}.get(source, source)
 
 
 def place_to_write_back(source: str) -> Store:
-    """Return what puts a document in the place of the one that was read.
+    """Return a function that overwrites the source.
 
-    Raises Failure where that is the running cluster: a simulation does not change it.
+    Raise Failure for the live CIB, which a simulation never changes.
     """
     backend = file_backend(source) if source != LIVE else open_backend()
     if not isinstance(backend, FileBackend):
@@ -142,7 +142,7 @@ def _place_to_write_back(arguments: Arguments) -> Store | None:
 
 
 def _keeps_document(call: ToolCall, arguments: Arguments) -> bool:
-    """Say whether the document is needed after the simulation."""
+    """Return whether the document is needed after the simulation."""
     return arguments.in_place or bool(arguments.save_output) or _wants_details(call, arguments)
 
 
@@ -163,7 +163,7 @@ def _finish(writer: TextWriter | XmlWriter, code: int) -> int:
 
 
 def _tell(call: ToolCall, sentences: list[str]) -> None:
-    """Tell what is no answer: on standard error, in XML among the errors."""
+    """Report warnings on standard error, or in the error list of the XML output."""
     if call.as_xml:
         call.errors += sentences
     else:
@@ -171,7 +171,7 @@ def _tell(call: ToolCall, sentences: list[str]) -> None:
 
 
 class _Simulation:
-    """One run: what is put into a document, what is decided, what comes of it."""
+    """One simulation: inject events into a CIB, run the scheduler and simulate the transition."""
 
     def __init__(self, call: ToolCall, arguments: Arguments, writer: TextWriter | XmlWriter, root: Element) -> None:
         self._call = call
@@ -184,7 +184,7 @@ class _Simulation:
         self._cluster = self._cluster_of(state)
 
     def run(self) -> int:
-        """Write the answer and all files but the document at the end; return the exit status."""
+        """Run the simulation, write all output except the final CIB, and return the exit status."""
         arguments, writer = self._arguments, self._writer
         writer.clock(self._clock)
         writer.current_status(outline_of(self._root, self._cluster), self._details())
@@ -259,7 +259,7 @@ def _now(arguments: Arguments, state: ClusterState) -> int:
 
 
 def _clock(arguments: Arguments, state: ClusterState) -> str:
-    """Return the sentence that says which time it is taken to be; empty where it is the present."""
+    """Return the line that reports the simulated time, or "" if the current time is used."""
     if arguments.date is not None:
         return f"Setting effective cluster time: {arguments.date}"
     recorded = leading_integer(state.attributes.get("execution-date"))
