@@ -36,50 +36,51 @@ TOOL = Tool(
     "read and change the CIB",
     (
         Option("query", ("-Q", "--query"), "print the CIB or a part of it", section=_C),
-        Option("upgrade", ("-u", "--upgrade"), "bring it to the newest schema", section=_C),
-        Option("erase", ("-E", "--erase"), "empty it", section=_C),
+        Option("upgrade", ("-u", "--upgrade"), "upgrade the CIB to the newest schema", section=_C),
+        Option("erase", ("-E", "--erase"), "erase the whole CIB", section=_C),
         Option("bump", ("-B", "--bump"), "increase epoch by one", section=_C),
         Option("create", ("-C", "--create"), "add an object", section=_C),
-        Option("modify", ("-M", "--modify"), "merge an object", section=_C),
-        Option("patch", ("-P", "--patch"), "apply a difference", section=_C),
-        Option("replace", ("-R", "--replace"), "put an object in the place of the old", section=_C),
+        Option("modify", ("-M", "--modify"), "merge attributes and children into an object", section=_C),
+        Option("patch", ("-P", "--patch"), "apply an XML patch", section=_C),
+        Option("replace", ("-R", "--replace"), "replace an object", section=_C),
         Option("delete", ("-D", "--delete"), "remove an object", section=_C),
-        Option("delete-all", ("-d", "--delete-all"), "remove all that the XPath matches", section=_C),
-        Option("commit-transaction", ("--commit-transaction",), "carry out several commands, all or none", section=_C),
+        Option("delete-all", ("-d", "--delete-all"), "remove all objects that match --xpath", section=_C),
+        Option("commit-transaction", ("--commit-transaction",), "apply several commands atomically", section=_C),
         Option("empty", ("-a", "--empty"), "print an empty CIB", OPTIONAL, "SCHEMA", section=_C),
         Option("md5-sum", ("-5", "--md5-sum"), "print the on-disk digest of the input", section=_C),
-        Option("md5-sum-versioned", ("-6", "--md5-sum-versioned"), "print its digest as patches carry it", section=_C),
+        Option("md5-sum-versioned", ("-6", "--md5-sum-versioned"), "print the input's digest as used in patches", section=_C),
         Option("xml-file", ("-x", "--xml-file"), "input from FILE", REQUIRED, "FILE", section=_D),
         Option("xml-text", ("-X", "--xml-text"), "input from TEXT", REQUIRED, "TEXT", section=_D),
         Option("xml-pipe", ("-p", "--xml-pipe"), "input from standard input", section=_D),
-        Option("force", ("-f", "--force"), "do what is dangerous", section=_A),
-        Option("timeout", ("-t", "--timeout"), "how long to wait for the cluster (a bare number: seconds)", REQUIRED,
+        Option("force", ("-f", "--force"), "confirm a dangerous command, or write without quorum", section=_A),
+        Option("timeout", ("-t", "--timeout"), "how long to wait for the cluster (default unit: seconds)", REQUIRED,
                "TIME", section=_A),
-        Option("scope", ("-o", "--scope"), "work on this section", REQUIRED, "SECTION", section=_A),
-        Option("xpath", ("-A", "--xpath"), "work on what this matches", REQUIRED, "XPATH", section=_A),
-        Option("score", ("--score",), "accepted: value++ and value+=N always add", section=_A),
-        Option("allow-create", ("-c", "--allow-create"), "modify: add what is not there", section=_A),
+        Option("scope", ("-o", "--scope"), "limit the command to a CIB section", REQUIRED, "SECTION", section=_A),
+        Option("xpath", ("-A", "--xpath"), "select elements by XPath", REQUIRED, "XPATH", section=_A),
+        Option("score", ("--score",), "ignored: value++ and value+=N always add", section=_A),
+        Option("allow-create", ("-c", "--allow-create"), "with --modify: create the object if it is missing", section=_A),
         Option("no-children", ("-n", "--no-children"), "print elements without their children", section=_A),
         Option("node-path", ("-e", "--node-path"), "print the paths of the matches", section=_A),
-        Option("local", ("-l", "--local"), "accepted: queries are always answered by this node", section=_A),
-        Option("sync-call", ("-s", "--sync-call"), "accepted: the tool always waits for the outcome", section=_A),
-        Option("user", ("-U", "--user"), "work as this user, for whom access lists hold", REQUIRED, "USER", section=_A),
+        Option("local", ("-l", "--local"), "ignored: this node always answers queries", section=_A),
+        Option("sync-call", ("-s", "--sync-call"), "ignored: the tool always waits for the result", section=_A),
+        Option("user", ("-U", "--user"), "run with the ACL permissions of USER", REQUIRED, "USER", section=_A),
         Option("show-access", ("-S", "--show-access"),
-               "query: mark what USER may read and write; text, color, namespace, or auto (color on a terminal)",
+               "with --query and --user: mark the user's permissions (text, color, namespace or auto)",
                OPTIONAL, "FORM", section=_A),
-        Option("node", ("-N", "--node", "-h", "--host"), "query: ask this node for what its CIB says", REQUIRED, "NODE",
+        Option("node", ("-N", "--node", "-h", "--host"), "with --query: read the CIB replica of NODE", REQUIRED, "NODE",
                section=_A),
     ),
     usage="[command] [options] [data]",
     words=True,
     notes="""
-A transaction (cib_callopt adds up: 2 the section is an XPath, 4 all matches, 8 create what is missing, 2048 value++):
+Example input for --commit-transaction:
   <cib_transaction>
     <cib_command cib_op="cib_create" cib_section="resources">
       <cib_calldata><primitive id="db" class="ocf" provider="heartbeat" type="pgsql"/></cib_calldata>
     </cib_command>
     <cib_command cib_op="cib_delete" cib_section="//rsc_location[@rsc='old']" cib_callopt="6"/>
   </cib_transaction>
+cib_callopt is a sum of flags: 2 (cib_section is an XPath), 4 (all matches), 8 (create if missing), 2048 (value++).
 """,
     is_private=True,
 )  # fmt: skip
@@ -139,7 +140,7 @@ def _run(given: Parsed) -> str:
     if command == "empty":
         return _empty(given.get("empty") or next(iter(given.words), ""))
     if given.words:
-        raise UsageError(f"non-option words: {' '.join(given.words)}")
+        raise UsageError(f"unexpected arguments: {' '.join(given.words)}")
     if command in ("md5-sum", "md5-sum-versioned"):
         return _digest(given, command)
     if command in ("erase", "delete-all") and not given.has("force"):
@@ -147,7 +148,7 @@ def _run(given: Parsed) -> str:
     if command == "upgrade" and not given.has("force"):
         raise Failure(exit_codes.UNSAFE, _DANGEROUS)
     if given.has("node") and command != "query":
-        raise UsageError(f"--node goes with --query: --{command} changes the CIB of all nodes")
+        raise UsageError(f"--node can be used only with --query: --{command} changes the CIB of all nodes")
     timeout_s = seconds(given.get("timeout"), "--timeout") if given.has("timeout") else 0
     if given.has("show-access"):
         return _access(command, given, _backend(timeout_s, None))
@@ -162,15 +163,15 @@ def _access(command: str, given: Parsed, backend: Backend) -> str:
     """Return the CIB, as visible to the caller, annotated with the permissions of --user."""
     user, form = given.get("user"), given.get("show-access") or "auto"
     if command != "query":
-        raise UsageError(f"--show-access goes with --query, not with --{command}")
+        raise UsageError(f"--show-access can be used only with --query, not with --{command}")
     if form not in (*FORMS, "auto"):
         raise UsageError(f"Invalid value '{form}' for --show-access, expected {', '.join((*FORMS, 'auto'))}")
     if form == "auto":
         form = "color" if sys.stdout.isatty() else "text"
     if not user:
-        raise UsageError("--show-access needs to know for whom: --user USER")
+        raise UsageError("--show-access requires --user USER")
     if user in EXEMPT:
-        raise Failure(exit_codes.CONFIG, f"no access list holds for {user}, who may read and write everything")
+        raise Failure(exit_codes.CONFIG, f"ACLs do not apply to {user}, who can read and write everything")
     request = Request("query", section=_scope(given), xpath=given.get("xpath"), no_children=given.has("no-children"))
     try:
         document = Document.from_bytes(backend.read(), "the CIB")

@@ -36,27 +36,26 @@ _WEIGHT = "100"
 _PROCESSES = ("crmd", "lrmd")
 _SUBCOMMANDS = """
 Sub-commands:
-  hbstatus                      whether heartbeat runs on this machine
-  listnodes [-p|-n]             the nodes
-  nodetype NODE                 normal or ping
-  nodestatus NODE               active, up, dead or ping
-  nodeweight NODE               what its vote counts
-  nodesite NODE                 empty: there are no sites
-  listhblinks NODE              the links on which heartbeats are sent
-  hblinkstatus NODE LINK        up or dead
-  clientstatus NODE CLIENT      online or offline
-  rscstatus                     which resources are here: all, local, foreign or none
-  hbparameter -p NAME           a value of ha.cf; also called parameter
-
-Exit codes: 0; 1 for 'no', 'dead' and 'offline', and where heartbeat does not run; 11 for a wrong name.
+  hbstatus                      print whether heartbeat is running on this machine
+  listnodes [-p|-n]             list the nodes
+  nodetype NODE                 print normal or ping
+  nodestatus NODE               print active, up, dead or ping
+  nodeweight NODE               print the node's weight (always 100)
+  nodesite NODE                 print an empty line; sites are not supported
+  listhblinks NODE              list the heartbeat links to the node
+  hblinkstatus NODE LINK        print up or dead
+  clientstatus NODE CLIENT      print online or offline
+  rscstatus                     print which resources run on this node: all, local, foreign or none
+  hbparameter -p NAME           print the value of an ha.cf directive (alias: parameter)
+The exit status is 1 for 'dead' or 'offline', or if heartbeat is not running, and 11 for an invalid name.
 """
 TOOL = Tool(
     "cl_status",
-    "the state of heartbeat, its nodes and links",
+    "show the status of heartbeat, its nodes and links",
     (
-        Option("readable", ("-m",), "whole sentences, for people"),
-        Option("details", ("-v",), "with hbstatus, listnodes and listhblinks: the state as well"),
-        Option("ping", ("-p",), "with listnodes: ping nodes only; with hbparameter: the name follows"),
+        Option("readable", ("-m",), "print human-readable sentences"),
+        Option("details", ("-v",), "with hbstatus, listnodes and listhblinks: also print the state"),
+        Option("ping", ("-p",), "with listnodes: ping nodes only; with hbparameter: precedes NAME"),
         Option("normal", ("-n",), "with listnodes: normal nodes only"),
     ),
     usage="SUB-COMMAND [options] [NAME ...]",
@@ -86,7 +85,7 @@ class HeartbeatFacts:
     def kind(self, node: str) -> str:
         """Return "normal" or "ping". Raise Failure for an unknown node."""
         if node not in self.nodes:
-            raise Failure(WRONG, f"'{node}' is no node: expected one of {', '.join(self.nodes)}")
+            raise Failure(WRONG, f"unknown node '{node}': expected one of {', '.join(self.nodes)}")
         return "ping" if node in self.config.ping else "normal"
 
     def state(self, node: str) -> str:
@@ -117,11 +116,11 @@ def _answer(call: ToolCall) -> int:
     if subcommand == "rscstatus":
         return _resources(call)
     if subcommand not in _ANSWERS:
-        raise Failure(WRONG, f"'{subcommand}' is no sub-command: see cl_status --help")
+        raise Failure(WRONG, f"unknown sub-command '{subcommand}': see cl_status --help")
     count, answer = _ANSWERS[subcommand]
     if len(words) < count:
         raise Failure(
-            WRONG, f"{subcommand}: {count} name{'s are' if count > 1 else ' is'} wanted: see cl_status --help"
+            WRONG, f"{subcommand}: {count} name{'s are' if count > 1 else ' is'} required: see cl_status --help"
         )
     return answer(call, _cluster(), words)
 
@@ -129,11 +128,11 @@ def _answer(call: ToolCall) -> int:
 def _cluster() -> HeartbeatFacts:
     status = ask_heartbeat(NO)
     if status is None:
-        raise Failure(NO, "heartbeat does not run on this machine, or does not answer")
+        raise Failure(NO, "heartbeat is not running on this machine, or does not respond")
     path = NodeDirectories.from_environment().config / "ha.cf"
     config = read_ha_cf(path, status.node).config
     if config is None:
-        raise Failure(NO, f"{path} can't be used: 'heartbeat check' says why")
+        raise Failure(NO, f"{path} is invalid: run 'heartbeat check' for details")
     if config.engine == "corosync":
         config = replace(config, nodes=tuple(node.name for node in listed(read_root())))
     return HeartbeatFacts(config, status)
@@ -169,7 +168,7 @@ def _list_nodes(call: ToolCall, cluster: HeartbeatFacts, _words: Sequence[str]) 
 
 def _list_links(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     if words[0] not in cluster.nodes:
-        raise Failure(UNKNOWN, f"'{words[0]}' is no node: expected one of {', '.join(cluster.nodes)}")
+        raise Failure(UNKNOWN, f"unknown node '{words[0]}': expected one of {', '.join(cluster.nodes)}")
     for name, state in cluster.links(words[0]).items():
         call.say(f"\t{name}\t{state}\n" if call.given.has("details") else f"\t{name}\n")
     return OK
@@ -179,7 +178,7 @@ def _link(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     node, link = words[:2]
     links = cluster.links(node)
     if link not in links:
-        raise Failure(UNKNOWN, f"'{link}' is no link to {node}: expected {' or '.join(links)}")
+        raise Failure(UNKNOWN, f"'{link}' is not a link to {node}: expected {' or '.join(links)}")
     return _say(call, links[link], f"the link {link} to {node} is")
 
 
@@ -226,9 +225,9 @@ def _parameter(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) ->
             if directive not in ("node", "stonith", "stonith_host"):  # these can repeat, and some contain secrets
                 known[directive] = value.strip()
     if config.engine == "corosync" and name in OF_THE_RING:
-        raise Failure(NO, f"Corosync is the engine: {OF_THE_RING[name]}")
+        raise Failure(NO, f"the cluster stack is Corosync: {OF_THE_RING[name]}")
     if not known.get(name):
-        raise Failure(NO, f"ha.cf has no value of '{name}'")
+        raise Failure(NO, f"'{name}' is not set in ha.cf")
     return _say(call, known[name], f"{name} is")
 
 

@@ -17,22 +17,22 @@ from manage.ground.options import REQUIRED, Option, UsageError
 
 TOOL = Tool(
     "corosync-cfgtool",
-    "the links between the nodes, as Corosync's tool tells them",
+    "show the cluster links in Corosync's format",
     (
-        Option("status", ("-s",), "print the state of this node's links; exit code 1: one is faulty"),
+        Option("status", ("-s",), "print the status of this node's links; exit with 1 if any is faulty"),
         Option("nodes", ("-n",), "print the other members, each with its links"),
-        Option("link", ("-i",), "only the link with this number or own address", REQUIRED, "LINK"),
-        Option("brief", ("-b",), "accepted: -s has one line of state for a link anyway"),
+        Option("link", ("-i",), "show only the link with this number or local address", REQUIRED, "LINK"),
+        Option("brief", ("-b",), "ignored: -s always prints one status line per link"),
         Option("address", ("-a",), "print the addresses of a node", REQUIRED, "ID"),
-        Option("reload", ("-R",), "have all members read ha.cf and authkeys again"),
-        Option("reopen", ("-L",), "accepted: there is no log of Corosync's to be opened anew"),
-        Option("enable", ("-r",), "accepted: a link that has failed is tried all the time"),
+        Option("reload", ("-R",), "reload ha.cf and authkeys on all members"),
+        Option("reopen", ("-L",), "ignored: there is no Corosync log to reopen"),
+        Option("enable", ("-r",), "ignored: failed links are retried automatically"),
         Option("kill", ("-k",), "", REQUIRED, "ID"),
         Option("shutdown", ("-H",), ""),
         Option("force", ("--force",), ""),
         Option("version", ("-V", "--version"), "print the version"),
         Option("verbose", ("--verbose",), "accepted"),
-        Option("help", ("-h", "--help"), "this text"),
+        Option("help", ("-h", "--help"), "show this help"),
     ),
     formats=("text",),
     refused={"kill": "use 'stonith_admin --reboot NODE'", "shutdown": "use 'heartbeat stop'"},
@@ -51,7 +51,7 @@ def _answer(call: ToolCall) -> int:
     if not any(map(given.has, ("status", "nodes", "address", "reload"))):
         if given.has("reopen") or given.has("enable"):
             return exit_codes.OK
-        raise UsageError("say what is wanted: -s prints the links")
+        raise UsageError("an option is required, such as -s to show the links")
     seen = look()
     if given.has("reload"):
         with Client.connect(user=acting_user()) as client:
@@ -59,7 +59,10 @@ def _answer(call: ToolCall) -> int:
     elif given.has("address"):
         name = seen.name_of(given.get("address"))
         if not seen.addresses(name):
-            raise Failure(exit_codes.ERROR, f"{name} was not heard since this node started: its address is not known")
+            raise Failure(
+                exit_codes.ERROR,
+                f"the address of {name} is not known: no heartbeat was received from it since this node started",
+            )
         call.say(f"{' '.join(seen.addresses(name))}\n")
     elif given.has("nodes"):
         _tell_nodes(call, seen)
@@ -72,9 +75,9 @@ def reload_files(client: Client) -> list[str]:
     """Reload the configuration files on all members, even without quorum. Raise Failure or ClientError on error."""
     done = client.change_files(None, force=True)
     if done.problems:
-        raise Failure(exit_codes.ERROR, "not all members have taken their files", done.problems)
+        raise Failure(exit_codes.ERROR, "the reload failed on some members", done.problems)
     return [
-        "Reloading ha.cf and authkeys; this cluster does not run by corosync.conf",
+        "Reloading ha.cf and authkeys; this cluster does not use corosync.conf",
         *(f"{member.node}: {line}" for member in done.members for line in worded(member.taken)),
     ]
 
@@ -84,7 +87,7 @@ def _chosen(call: ToolCall, seen: ClusterSeen) -> list[tuple[int, Ring]]:
     found = [(number, ring) for number, ring in enumerate(seen.rings) if wanted in ("", str(number), ring.address)]
     if wanted and not found:
         there = ", ".join(f"{number} ({ring.address})" for number, ring in enumerate(seen.rings))
-        raise Failure(exit_codes.ERROR, f"there is no link '{wanted}', but {there}")
+        raise Failure(exit_codes.ERROR, f"there is no link '{wanted}'; available links: {there}")
     return found
 
 
@@ -93,7 +96,7 @@ def _tell_links(call: ToolCall, seen: ClusterSeen) -> int:
     call.say(f"Local node ID {seen.own_id}\n")
     for number, ring in found:
         address, names = ring.address, ring.silent
-        state = f"FAULTY: nothing is heard of {', '.join(names)}" if names else "active with no faults"
+        state = f"FAULTY: no heartbeats from {', '.join(names)}" if names else "active with no faults"
         # Corosync prints no spaces before the tabs, but ha_cluster_exporter needs them to find the links.
         call.say(f"RING ID {number}\n\tid \t= {address}\n\tstatus \t= ring {number} {state}\n")
     return _FAULTY if any(ring.silent for _, ring in found) else exit_codes.OK

@@ -17,33 +17,38 @@ from ipc.digits import is_number
 from manage.ground.failure import Failure
 from manage.ground.options import REQUIRED, Option, UsageError
 
-_ONLY_READ = "this cluster is configured by 'crm'"
+_ONLY_READ = "the keys are read-only; use 'crm' to configure this cluster"
 _UNBLOCK = ["quorum.cancel_wait_for_all", "u8", "1"]
 _UNBLOCK_LOOKS = 10
 """How often to poll for quorum. The messaging layer learns of a fencing confirmation after a short delay."""
 TOOL = Tool(
     "corosync-cmapctl",
-    "what Corosync's tool tells of the cluster",
+    "show the cluster settings as Corosync cmap keys",
     (
-        Option("get", ("-g",), "print the values of these keys, not all that begin so"),
-        Option("quiet", ("-q",), "with -g: the value alone"),
+        Option("get", ("-g",), "print exactly these keys, instead of treating them as prefixes"),
+        Option("quiet", ("-q",), "with -g: print only the value"),
         Option("track", ("-t",), "print the changes of these keys, until interrupted"),
-        Option("track-prefix", ("-T",), "the same for all that begin so"),
-        Option("map", ("-m",), "icmap, which is the only one", REQUIRED, "MAP"),
-        Option("binary", ("-b",), "accepted: no value is binary"),
-        Option("set", ("-s",), f"only {' '.join(_UNBLOCK)}: succeed if no node is waited for any more"),
+        Option("track-prefix", ("-T",), "like -t, for all keys with these prefixes"),
+        Option("map", ("-m",), "the map to read; only icmap is supported", REQUIRED, "MAP"),
+        Option("binary", ("-b",), "ignored: no value is binary"),
+        Option("set", ("-s",), f"supports only '{' '.join(_UNBLOCK)}', for 'pcs quorum unblock'"),
         Option("delete", ("-d",), ""),
         Option("delete-prefix", ("-D",), ""),
         Option("load", ("-p",), "", REQUIRED, "FILE"),
         Option("clear", ("-C",), ""),
         Option("version", ("-V", "--version"), "print the version"),
         Option("verbose", ("--verbose",), "accepted"),
-        Option("help", ("-h", "--help"), "this text"),
+        Option("help", ("-h", "--help"), "show this help"),
     ),
     usage="[options] [KEY…]",
     words=True,
     formats=("text",),
-    refused={"delete": _ONLY_READ, "delete-prefix": _ONLY_READ, "load": _ONLY_READ, "clear": "no packets are counted"},
+    refused={
+        "delete": _ONLY_READ,
+        "delete-prefix": _ONLY_READ,
+        "load": _ONLY_READ,
+        "clear": "packet statistics are not available",
+    },
 )
 
 
@@ -63,9 +68,11 @@ def main(argv: list[str] | None = None) -> int:
 def _answer(call: ToolCall) -> int:
     given, words = call.given, call.given.words
     if given.get("map", "icmap") != "icmap":
-        raise Failure(exit_codes.UNIMPLEMENTED, f"there is no map '{given.get('map')}': no packets are counted")
+        raise Failure(
+            exit_codes.UNIMPLEMENTED, f"there is no map '{given.get('map')}': packet statistics are not available"
+        )
     if not words and any(map(given.has, ("get", "set", "track", "track-prefix"))):
-        raise UsageError("name a key")
+        raise UsageError("a key is required")
     if given.has("set"):
         return _unblock(words)
     if given.has("track") or given.has("track-prefix"):

@@ -12,17 +12,17 @@ from manage.ground.options import REQUIRED, Option
 
 TOOL = Tool(
     "corosync-cpgtool",
-    "the nodes that exchange messages, as Corosync's tool tells them",
+    "show the members as a Corosync process group",
     (
-        Option("delimiter", ("-d",), "one line for each member, with this between its fields", REQUIRED, "CHARACTER"),
+        Option("delimiter", ("-d",), "print one line per member, with this field delimiter", REQUIRED, "CHARACTER"),
         Option("names", ("-n",), "print only the name of the group"),
-        Option("plain", ("-e",), "accepted: nothing in that name has to be escaped"),
+        Option("plain", ("-e",), "ignored: the group name needs no escaping"),
         Option("version", ("-V", "--version"), "print the version"),
         Option("verbose", ("--verbose",), "accepted"),
-        Option("help", ("-h", "--help"), "this text"),
+        Option("help", ("-h", "--help"), "show this help"),
     ),
     formats=("text",),
-    notes="\nThe process of another node is not known here, and shown as 0.\n",
+    notes="\nThe process ids of other nodes are not known and are shown as 0.\n",
 )
 _GROUP = "pacekeeper"
 

@@ -19,26 +19,32 @@ from manage.status.blocks import when
 
 TOOL = Tool(
     "corosync-quorumtool",
-    "quorum and the votes of nodes, as Corosync's tool tells them",
+    "show quorum and votes in Corosync's format",
     (
-        Option("status", ("-s",), "print whether there is quorum, and why (default); exit code 2: there is none"),
+        Option("status", ("-s",), "print the quorum status (default); exit with 2 without quorum"),
         Option("list", ("-l",), "print the members"),
-        Option("parsable", ("-p",), "with the column that programs expect; exit code 1 without quorum"),
-        Option("hexadecimal", ("-H",), "print ids of nodes as hexadecimal numbers"),
-        Option("addresses", ("-i",), "print addresses in the place of names"),
-        Option("all", ("-a",), "with -i: those of all links"),
+        Option("parsable", ("-p",), "machine-readable output; exit with 1 without quorum"),
+        Option("hexadecimal", ("-H",), "print node ids in hexadecimal"),
+        Option("addresses", ("-i",), "print addresses instead of names"),
+        Option("all", ("-a",), "with -i: print the addresses of all links"),
         Option("order", ("-o",), "order the members by address (a), name (n) or id (default)", REQUIRED, "a|n|i"),
-        Option("monitor", ("-m",), "print it again at each change, until interrupted"),
-        Option("votes", ("-v",), "succeed if a node has so many votes: each has one", REQUIRED, "VOTES"),
-        Option("nodeid", ("-n",), "the node that -v is about", REQUIRED, "ID"),
-        Option("expected", ("-e",), "succeed if so many votes are expected: one of each node", REQUIRED, "VOTES"),
+        Option("monitor", ("-m",), "print the status after each change, until interrupted"),
+        Option("votes", ("-v",), "votes cannot be changed: succeeds only if VOTES is 1", REQUIRED, "VOTES"),
+        Option("nodeid", ("-n",), "the node id for -v", REQUIRED, "ID"),
+        Option(
+            "expected",
+            ("-e",),
+            "expected votes cannot be changed: succeeds only for the current value",
+            REQUIRED,
+            "VOTES",
+        ),
         Option("force", ("-f",), ""),
         Option("version", ("-V", "--version"), "print the version"),
         Option("verbose", ("--verbose",), "accepted"),
-        Option("help", ("-h", "--help"), "this text"),
+        Option("help", ("-h", "--help"), "show this help"),
     ),
     formats=("text",),
-    refused={"force": "an arbiter is left out by its line in ha.cf"},
+    refused={"force": "to remove an arbiter, delete its line from ha.cf"},
 )
 _NO_QUORUM, _NO_QUORUM_PARSABLE = 2, 1
 
@@ -77,15 +83,15 @@ def _confirm_votes(call: ToolCall, seen: ClusterSeen) -> None:
     if given.has("nodeid"):
         seen.name_of(given.get("nodeid"))
     if given.has("votes") and _votes(given.get("votes")) != 1:
-        raise Failure(exit_codes.UNIMPLEMENTED, "each node has one vote")
+        raise Failure(exit_codes.UNIMPLEMENTED, "votes cannot be changed: each node has one vote")
     if given.has("expected") and _votes(given.get("expected")) != expected:
-        text = f"{expected} votes are expected, one of each node; 'crm cluster remove NODE' takes one out for good"
+        text = f"{expected} votes are expected, one per node; to lower this number, run 'crm cluster remove NODE'"
         raise Failure(exit_codes.UNIMPLEMENTED, text)
 
 
 def _votes(text: str) -> int:
     if not (text.isascii() and text.isdecimal() and len(text) < 10):
-        raise Failure(exit_codes.ERROR, f"'{text}' is no number of votes")
+        raise Failure(exit_codes.ERROR, f"'{text}' is not a valid number of votes")
     return int(text)
 
 

@@ -51,14 +51,14 @@ class ClusterSeen(Struct, frozen=True):
         for name, own in self.ids.items():
             if own == identity:
                 return name
-        raise Failure(exit_codes.ERROR, f"no node has the id '{identity}'; there are {', '.join(self.ids.values())}")
+        raise Failure(exit_codes.ERROR, f"no node has the id '{identity}'; known ids: {', '.join(self.ids.values())}")
 
 
 def look() -> ClusterSeen:
     """Query the local daemons for a snapshot. Raise Failure or ClientError if they are unreachable."""
     status = ask_heartbeat(exit_codes.ERROR)
     if status is None:
-        raise Failure(exit_codes.ERROR, "heartbeat does not run on this machine, or does not answer")
+        raise Failure(exit_codes.ERROR, "heartbeat is not running on this machine, or does not respond")
     return ClusterSeen(status, *_configured(), rings(status))
 
 

@@ -50,7 +50,9 @@ _KEYWORDS = {"crm_config": "property", "rsc_defaults": "rsc_defaults", "op_defau
 
 def main(argv: list[str] | None = None) -> int:
     """Run crm_attribute; returns the exit code."""
-    tool = Tool("crm_attribute", "attributes of nodes and of the cluster", OPTIONS, words=True, refused=REFUSED)
+    tool = Tool(
+        "crm_attribute", "query and change node attributes and cluster properties", OPTIONS, words=True, refused=REFUSED
+    )
 
     def answer(call: ToolCall) -> int:
         if call.given.has("list-options"):
@@ -62,19 +64,19 @@ def main(argv: list[str] | None = None) -> int:
 
 def main_standby(argv: list[str] | None = None) -> int:
     """Run crm_standby."""
-    tool = Tool("crm_standby", "whether a node is in standby", OPTIONS, words=True, refused=REFUSED)
+    tool = Tool("crm_standby", "query or change a node's standby state", OPTIONS, words=True, refused=REFUSED)
     return run_tool(tool, argv, lambda call: _carry_out(call, for_standby(call.given)))
 
 
 def main_failcount(argv: list[str] | None = None) -> int:
     """Run crm_failcount."""
-    tool = Tool("crm_failcount", "fail counts of a resource", OPTIONS, words=True, refused=REFUSED)
+    tool = Tool("crm_failcount", "query or clear a resource's fail count", OPTIONS, words=True, refused=REFUSED)
     return run_tool(tool, argv, _failcount)
 
 
 def main_master(argv: list[str] | None = None) -> int:
     """Run crm_master."""
-    tool = Tool("crm_master", "the promotion score of a resource", OPTIONS, words=True, refused=REFUSED)
+    tool = Tool("crm_master", "query or change a resource's promotion score", OPTIONS, words=True, refused=REFUSED)
     return run_tool(tool, argv, lambda call: _carry_out(call, for_master(call.given)))
 
 
@@ -125,7 +127,7 @@ def _meant(wanted: AttributeRequest, pairs: list[Element]) -> dict[str, Element]
     try:
         pattern = re.compile(wanted.pattern)
     except re.error as error:
-        raise UsageError(f"--pattern '{wanted.pattern}' is no regular expression: {error}") from None
+        raise UsageError(f"--pattern '{wanted.pattern}' is not a valid regular expression: {error}") from None
     found: dict[str, Element] = {}
     for pair in (each for each in pairs if pattern.search(each.get("name", ""))):
         found.setdefault(pair.get("name", ""), pair)

@@ -13,12 +13,12 @@ from manage.ground.result_codes import EXIT_NAMES, LEGACY, RETURN_CODES
 
 TOOL = Tool(
     "crm_error",
-    "say what an exit code or a return code means",
+    "describe an exit code or a return code",
     (
-        Option("name", ("-n", "--name"), "with the name that it has in Pacemaker's sources"),
-        Option("list", ("-l", "--list"), "all codes; so too where none is given"),
-        Option("exit", ("-X", "--exit"), "exit codes of tools"),
-        Option("rc", ("-r", "--rc"), "return codes of functions, instead of those of older versions"),
+        Option("name", ("-n", "--name"), "also print Pacemaker's symbolic name"),
+        Option("list", ("-l", "--list"), "list all codes (default if no CODE is given)"),
+        Option("exit", ("-X", "--exit"), "interpret CODE as a tool's exit code"),
+        Option("rc", ("-r", "--rc"), "interpret CODE as a function return code instead of a legacy code"),
     ),
     usage="[options] [--] [CODE ...]",
     words=True,
@@ -53,7 +53,7 @@ def _number(word: str) -> int:
     try:
         return int(word)
     except ValueError:
-        raise UsageError(f"'{word}' is no code: expected a number") from None
+        raise UsageError(f"invalid code '{word}': expected a number") from None
 
 
 def _exit_code(code: int) -> tuple[str, str]:

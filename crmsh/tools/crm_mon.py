@@ -39,47 +39,47 @@ else:
 _D, _S = "Display", "Sections"
 TOOL = Tool(
     "crm_mon",
-    "the status of the cluster",
+    "show the cluster status",
     (
         Option("once", ("-1", "--one-shot"), "display the status once and exit", section=_D),
-        Option("interval", ("-i", "--interval"), "with --daemonize: how often; else accepted", REQUIRED,
+        Option("interval", ("-i", "--interval"), "update interval for --daemonize; otherwise ignored", REQUIRED,
                "SECONDS", section=_D),
-        Option("include", ("-I", "--include"), "sections to add: all, none, default, names", REQUIRED, "LIST",
+        Option("include", ("-I", "--include"), "sections to show: all, none, default, or section names", REQUIRED, "LIST",
                section=_S),
-        Option("exclude", ("-U", "--exclude"), "sections to leave out", REQUIRED, "LIST", section=_S),
-        Option("node", ("--node",), "only this node, or the nodes of this tag", REQUIRED, "NODE", section=_S),
-        Option("resource", ("--resource",), "only this resource, or the resources of this tag", REQUIRED, "RSC",
+        Option("exclude", ("-U", "--exclude"), "sections to hide", REQUIRED, "LIST", section=_S),
+        Option("node", ("--node",), "show only this node, or the nodes with this tag", REQUIRED, "NODE", section=_S),
+        Option("resource", ("--resource",), "show only this resource, or the resources with this tag", REQUIRED, "RSC",
                section=_S),
         Option("group-by-node", ("-n", "--group-by-node"), "list resources by node", section=_S),
         Option("inactive", ("-r", "--inactive"), "list inactive resources too", section=_S),
         Option("failcounts", ("-f", "--failcounts"), "show fail counts", section=_S),
         Option("operations", ("-o", "--operations"), "show the history of operations", section=_S),
-        Option("timing", ("-t", "--timing-details"), "show the history with times", section=_S),
+        Option("timing", ("-t", "--timing-details"), "show the operation history with timing", section=_S),
         Option("tickets", ("-c", "--tickets"), "show tickets", section=_S),
         Option("fence-history", ("-m", "--fence-history"), "fencing actions: 0 none, 1 failed and pending, 2 all",
                FOLLOWING, "LEVEL", section=_S),
-        Option("neg-locations", ("-L", "--neg-locations"), "show what keeps resources from nodes", FOLLOWING, "PREFIX",
+        Option("neg-locations", ("-L", "--neg-locations"), "show bans (negative location constraints)", FOLLOWING, "PREFIX",
                section=_S),
         Option("show-node-attributes", ("-A", "--show-node-attributes"), "show node attributes", section=_S),
         Option("hide-headers", ("-D", "--hide-headers"), "hide all headers", section=_S),
-        Option("show-detail", ("-R", "--show-detail"), "show ids, single instances, details of failures", section=_S),
+        Option("show-detail", ("-R", "--show-detail"), "show ids, clone instances and failure details", section=_S),
         Option("show-description", ("--show-description",), "show descriptions", section=_S),
-        Option("brief", ("-b", "--brief"), "counts instead of single resources", section=_S),
-        Option("pending", ("-j", "--pending"), "accepted: what is under way is always shown", section=_S),
-        Option("quiet", ("-Q", "--quiet"), "without the times", section=_S),
-        Option("simple", ("-s", "--simple-status"), "one line, as Nagios checks want it", section=_D),
-        Option("as-xml", ("-X", "--as-xml"), "XML without the envelope, as older versions had it", section=_D),
-        Option("as-html", ("-h", "--as-html"), "write a page to FILE", REQUIRED, "FILE", section=_D),
-        Option("html-cgi", ("-w", "--html-cgi", "--web-cgi"), "a page with the header that a web server wants",
+        Option("brief", ("-b", "--brief"), "show counts instead of individual resources", section=_S),
+        Option("pending", ("-j", "--pending"), "ignored: pending actions are always shown", section=_S),
+        Option("quiet", ("-Q", "--quiet"), "omit the timestamps", section=_S),
+        Option("simple", ("-s", "--simple-status"), "print a one-line status for Nagios", section=_D),
+        Option("as-xml", ("-X", "--as-xml"), "print XML in the legacy format", section=_D),
+        Option("as-html", ("-h", "--as-html"), "write an HTML page to FILE", REQUIRED, "FILE", section=_D),
+        Option("html-cgi", ("-w", "--html-cgi", "--web-cgi"), "print an HTML page with a CGI header",
                section=_D),
         Option("html-title", ("--html-title",), "title of the page", REQUIRED, "TITLE", section=_D),
         Option("html-stylesheet", ("--html-stylesheet",), "style sheet of the page", REQUIRED, "URI", section=_D),
-        Option("html-charset", ("--html-charset",), "character set that the page names", REQUIRED, "NAME",
+        Option("html-charset", ("--html-charset",), "character set of the page", REQUIRED, "NAME",
                section=_D),
         Option("xml-file", ("-x", "--xml-file"), "show the CIB in FILE", REQUIRED, "FILE", section=_D),
-        Option("daemonize", ("-d", "--daemonize"), "in the background, keep the file of --output-to up to date",
+        Option("daemonize", ("-d", "--daemonize"), "run in the background and keep the --output-to file up to date",
                section=_D),
-        Option("pid-file", ("-p", "--pid-file"), "with --daemonize: write the number of that process to FILE", REQUIRED,
+        Option("pid-file", ("-p", "--pid-file"), "with --daemonize: write the process id to FILE", REQUIRED,
                "FILE", section=_D),
         Option("watch-fencing", ("-W", "--watch-fencing"), ""),
         Option("external-agent", ("-E", "--external-agent"), "", REQUIRED, "AGENT"),
@@ -88,9 +88,9 @@ TOOL = Tool(
     formats=("text", "xml", "html", "json", "console", "none"),
     words=True,
     refused={
-        "watch-fencing": "configure an alert (crm configure alert) to be told of fencing",
-        "external-agent": "configure an alert (crm configure alert) in its place",
-        "external-recipient": "configure an alert with a recipient in its place",
+        "watch-fencing": "configure an alert (crm configure alert) to be notified of fencing",
+        "external-agent": "configure an alert (crm configure alert) instead",
+        "external-recipient": "configure an alert with a recipient instead",
     },
 )  # fmt: skip
 
@@ -251,7 +251,7 @@ def _rendered(
         options.parts = parts_of(status, options.only_resources)
     if given.has("simple"):
         if given.has("node"):
-            raise UsageError("--simple-status is about the whole cluster: it can't be limited with --node")
+            raise UsageError("--simple-status covers the whole cluster and cannot be combined with --node")
         return _simple(status)
     match call.form:
         case "xml":

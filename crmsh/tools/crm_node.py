@@ -15,7 +15,7 @@ from manage.ground.options import REQUIRED, Option, UsageError
 
 TOOL = Tool(
     "crm_node",
-    "nodes of the cluster",
+    "show node names, ids and membership",
     (
         Option("name", ("-n", "--name"), "print this node's name"),
         Option("cluster-id", ("-i", "--cluster-id"), "print this node's id"),
@@ -23,10 +23,10 @@ TOOL = Tool(
         Option("partition", ("-p", "--partition"), "print the members of this node's partition"),
         Option("quorum", ("-q", "--quorum"), "print 1 with quorum, else 0"),
         Option("name-for-id", ("-N", "--name-for-id"), "print the name of the node with this id", REQUIRED, "ID"),
-        Option("remove", ("-R", "--remove"), "take a node out of the cluster (needs --force)", REQUIRED, "NAME"),
-        Option("force", ("-f", "--force"), "do it"),
-        Option("cluster", ("-C", "--corosync"), "accepted: ha.cf says which engine there is"),
-        Option("quiet", ("-Q", "--quiet"), "accepted: answers are the essentials"),
+        Option("remove", ("-R", "--remove"), "remove a node from the cluster (requires --force)", REQUIRED, "NAME"),
+        Option("force", ("-f", "--force"), "confirm --remove"),
+        Option("cluster", ("-C", "--corosync"), "ignored: ha.cf selects the cluster stack"),
+        Option("quiet", ("-Q", "--quiet"), "ignored: the output is always minimal"),
     ),
     words=True,
 )
@@ -109,7 +109,7 @@ def _remove(call: ToolCall) -> int:
     if call.given.words:
         raise stray_words(call.given.words)  # a user who names two nodes would assume that both were removed
     if not call.given.has("force"):
-        raise Failure(UNSAFE, "The supplied command is considered dangerous: use --force to go on")
+        raise Failure(UNSAFE, "The supplied command is considered dangerous: use --force to proceed")
     remove_node_everywhere(open_backend(), name, force=True)
     return 0
 

@@ -45,23 +45,29 @@ from manage.status.reasons import Hindrance, reasons
 from manage.status.resource_text import resource_item
 from manage.status.xml_output import add_resource
 
-_Q, _C, _L, _H, _O = "Queries", "Commands", "Location", "Past the cluster, on this node", "Options"
+_Q, _C, _L, _H, _O = (
+    "Queries",
+    "Commands",
+    "Location",
+    ("Running an agent on this node, bypassing the cluster"),
+    "Options",
+)
 _BY_HAND = ("validate", "force-check", "force-start", "force-stop", "force-promote", "force-demote")
 TOOL = Tool(
     "crm_resource",
-    "resources of the cluster",
+    "query and manage cluster resources",
     (
         Option("list", ("-L", "--list"), "print all resources with their state", section=_Q),
         Option("list-raw", ("-l", "--list-raw"), "print the ids of all instances", section=_Q),
-        Option("list-cts", ("-c", "--list-cts"), "accepted as --list-raw", section=_Q),
+        Option("list-cts", ("-c", "--list-cts"), "same as --list-raw", section=_Q),
         Option("list-operations", ("-O", "--list-operations"), "print active operations", section=_Q),
         Option("list-all-operations", ("-o", "--list-all-operations"), "print all operations", section=_Q),
         Option("query-xml", ("-q", "--query-xml"), "print the configuration of a resource", section=_Q),
-        Option("query-xml-raw", ("-w", "--query-xml-raw"), "print it before templates", section=_Q),
+        Option("query-xml-raw", ("-w", "--query-xml-raw"), "print the configuration without expanding templates", section=_Q),
         Option("locate", ("-W", "--locate"), "print where a resource runs", section=_Q),
         Option("constraints", ("-a", "--constraints"), "print the constraints of a resource", section=_Q),
-        Option("stack", ("-A", "--stack"), "print them with those of what they lead to", section=_Q),
-        Option("why", ("-Y", "--why"), "print why a resource runs or does not (with -N: there)", section=_Q),
+        Option("stack", ("-A", "--stack"), "like --constraints, but follow colocations recursively", section=_Q),
+        Option("why", ("-Y", "--why"), "explain why a resource is not running (on NODE, with -N)", section=_Q),
         Option("get-parameter", ("-g", "--get-parameter"), "print a parameter", REQUIRED, "NAME", section=_Q),
         Option("list-standards", ("--list-standards",), "print classes of agents", section=_Q),
         Option("list-ocf-providers", ("--list-ocf-providers",), "print ocf providers", section=_Q),
@@ -69,52 +75,52 @@ TOOL = Tool(
         Option("list-ocf-alternatives", ("--list-ocf-alternatives",), "print providers of TYPE", REQUIRED, "TYPE",
                section=_Q),
         Option("show-metadata", ("--show-metadata",), "print an agent's metadata", REQUIRED, "SPEC", section=_Q),
-        Option("cleanup", ("-C", "--cleanup"), "forget failures; of its group or clone, unless --force", section=_C),
-        Option("refresh", ("-R", "--refresh"), "forget the history and probe; as far as --cleanup reaches", section=_C),
-        Option("fail", ("-F", "--fail"), "let a resource count as failed on a node", section=_C),
+        Option("cleanup", ("-C", "--cleanup"), "clear the failures of a resource and its group or clone", section=_C),
+        Option("refresh", ("-R", "--refresh"), "clear the operation history and probe again", section=_C),
+        Option("fail", ("-F", "--fail"), "mark a resource as failed on a node", section=_C),
         Option("set-parameter", ("-p", "--set-parameter"), "set a parameter (with -v)", REQUIRED, "NAME", section=_C),
         Option("delete-parameter", ("-d", "--delete-parameter"), "remove a parameter", REQUIRED, "NAME", section=_C),
-        Option("move", ("-M", "--move"), "let a resource run elsewhere", section=_L),
-        Option("ban", ("-B", "--ban"), "keep a resource from a node", section=_L),
-        Option("clear", ("-U", "--clear"), "remove what move and ban made", section=_L),
-        Option("expired", ("-e", "--expired"), "clear: only what has expired", section=_L),
-        Option("lifetime", ("-u", "--lifetime"), "for how long (ISO 8601)", REQUIRED, "TIME", section=_L),
+        Option("move", ("-M", "--move"), "move a resource to another node", section=_L),
+        Option("ban", ("-B", "--ban"), "ban a resource from a node", section=_L),
+        Option("clear", ("-U", "--clear"), "remove the constraints created by --move and --ban", section=_L),
+        Option("expired", ("-e", "--expired"), "with --clear: remove only expired constraints", section=_L),
+        Option("lifetime", ("-u", "--lifetime"), "duration of the move or ban (ISO 8601)", REQUIRED, "TIME", section=_L),
         Option("promoted", ("--promoted", "--master"), "for the promoted role only", section=_L),
         Option("wait", ("--wait",), "wait until the cluster is idle", section=_C),
-        Option("restart", ("--restart",), "stop a resource and start it again (with -N: there alone)", section=_C),
+        Option("restart", ("--restart",), "restart a resource (only on NODE, with -N)", section=_C),
         Option("delete", ("-D", "--delete"), "remove a resource from the configuration (with -t)", section=_C),
         Option("resource", ("-r", "--resource"), "the resource", REQUIRED, "RSC", section=_O),
-        Option("node", ("-N", "--node", "-H", "--host-uname"), "the node; refused where it would make no difference",
+        Option("node", ("-N", "--node", "-H", "--host-uname"), "the node; rejected by commands that are not node-specific",
                REQUIRED, "NODE", section=_O),
-        Option("recursive", ("--recursive",), "with --meta: what is placed with the resource too", section=_O),
-        Option("resource-type", ("-t", "--resource-type"), "delete: primitive, group, clone …", REQUIRED, "TYPE",
+        Option("recursive", ("--recursive",), "with --meta: also change colocated resources", section=_O),
+        Option("resource-type", ("-t", "--resource-type"), "with --delete: primitive, group, clone or bundle", REQUIRED, "TYPE",
                section=_O),
-        Option("value", ("-v", "--parameter-value"), "the value", REQUIRED, "VALUE", section=_O),
-        Option("meta", ("-m", "--meta"), "a meta attribute instead of a parameter", section=_O),
-        Option("utilization", ("-z", "--utilization"), "a utilization attribute", section=_O),
-        Option("element", ("--element",), "an attribute of the resource's element", section=_O),
-        Option("operation", ("-n", "--operation"), "cleanup: only this operation", REQUIRED, "NAME", section=_O),
-        Option("interval", ("-I", "--interval"), "cleanup: only of this interval", REQUIRED, "TIME", section=_O),
-        Option("set-name", ("-s", "--set-name"), "only in the set of this id", REQUIRED, "ID", section=_O),
-        Option("nvpair", ("-i", "--nvpair"), "only the value of this id", REQUIRED, "ID", section=_O),
+        Option("value", ("-v", "--parameter-value"), "the value for --set-parameter", REQUIRED, "VALUE", section=_O),
+        Option("meta", ("-m", "--meta"), "select a meta attribute instead of a parameter", section=_O),
+        Option("utilization", ("-z", "--utilization"), "select a utilization attribute", section=_O),
+        Option("element", ("--element",), "select an XML attribute of the resource", section=_O),
+        Option("operation", ("-n", "--operation"), "with --cleanup: only this operation", REQUIRED, "NAME", section=_O),
+        Option("interval", ("-I", "--interval"), "with --cleanup: only this interval", REQUIRED, "TIME", section=_O),
+        Option("set-name", ("-s", "--set-name"), "the id of the attribute set to use", REQUIRED, "ID", section=_O),
+        Option("nvpair", ("-i", "--nvpair"), "the id of the nvpair to use", REQUIRED, "ID", section=_O),
         Option("timeout", ("-T", "--timeout"), "how long to wait", REQUIRED, "TIME", section=_O),
-        Option("all", ("--all",), "with --list-options=fencing: the advanced ones too", section=_O),
-        Option("force", ("-f", "--force"), "do it in spite of doubts", section=_O),
+        Option("all", ("--all",), "with --list-options=fencing: include advanced options", section=_O),
+        Option("force", ("-f", "--force"), "skip safety checks (see below)", section=_O),
         Option("xml-file", ("-x", "--xml-file"), "work on the CIB in FILE", REQUIRED, "FILE", section=_O),
-        Option("quiet", ("-Q", "--quiet"), "print the essentials only", section=_O),
+        Option("quiet", ("-Q", "--quiet"), "print minimal output", section=_O),
         Option("digests", ("--digests",), "print the digests of a resource's parameters on a node", section=_Q),
-        Option("validate", ("--validate",), "let the agent check the parameters, on this node", section=_H),
-        Option("force-check", ("--force-check",), "run the agent's monitor here, past the cluster", section=_H),
-        Option("force-start", ("--force-start",), "run its start here, past the cluster", section=_H),
-        Option("force-stop", ("--force-stop",), "run its stop here, past the cluster", section=_H),
-        Option("force-promote", ("--force-promote",), "run its promote here, past the cluster", section=_H),
-        Option("force-demote", ("--force-demote",), "run its demote here, past the cluster", section=_H),
-        Option("list-options", ("--list-options",), "print meta attributes, or the parameters of all devices", REQUIRED,
+        Option("validate", ("--validate",), "run the agent's validate-all action", section=_H),
+        Option("force-check", ("--force-check",), "run the agent's monitor action", section=_H),
+        Option("force-start", ("--force-start",), "run the agent's start action", section=_H),
+        Option("force-stop", ("--force-stop",), "run the agent's stop action", section=_H),
+        Option("force-promote", ("--force-promote",), "run the agent's promote action", section=_H),
+        Option("force-demote", ("--force-demote",), "run the agent's demote action", section=_H),
+        Option("list-options", ("--list-options",), "list meta attributes or common fence device parameters", REQUIRED,
                "primitive|fencing", section=_Q),
-        Option("class", ("--class",), "for --validate and --force-* only", REQUIRED, "CLASS", section=_O),
-        Option("agent", ("--agent",), "for --validate and --force-* only", REQUIRED, "AGENT", section=_O),
-        Option("provider", ("--provider",), "for --validate and --force-* only", REQUIRED, "PROVIDER", section=_O),
-        Option("option", ("--option",), "for --validate and --force-* only", REQUIRED, "NAME=VALUE", section=_O),
+        Option("class", ("--class",), "describes the agent for --validate or --force-* without -r", REQUIRED, "CLASS", section=_O),
+        Option("agent", ("--agent",), "describes the agent for --validate or --force-* without -r", REQUIRED, "AGENT", section=_O),
+        Option("provider", ("--provider",), "describes the agent for --validate or --force-* without -r", REQUIRED, "PROVIDER", section=_O),
+        Option("option", ("--option",), "describes the agent for --validate or --force-* without -r", REQUIRED, "NAME=VALUE", section=_O),
     ),
     words=True,
 )  # fmt: skip
@@ -188,9 +194,9 @@ def _check_node(call: ToolCall, backend: Backend, action: str) -> None:
     if not node:
         return
     if action in _FOR_ALL_NODES:
-        raise UsageError(f"--{action} is the same for all nodes: it can't be limited to {node} with --node")
+        raise UsageError(f"--{action} applies to all nodes: it cannot be limited to {node} with --node")
     if action in _ON_THIS_NODE and node.lower() != os.uname().nodename.lower():
-        raise UsageError(f"--{action} works on this machine alone: enter it on {node}")
+        raise UsageError(f"--{action} works only on the local machine: run it on {node}")
     if action in _ABOUT_THE_STATUS and node not in (each.name for each in read_status(backend.parsed()).nodes):
         raise ActionError(exit_codes.NO_SUCH, f"Node '{node}' not found")
 
@@ -275,7 +281,9 @@ def _get_value(call: ToolCall, backend: Backend) -> int:
     data, name = backend.parsed(), given.get("get-parameter")
     element = found_resource(WorkingCopy(data.root), given.get("resource"))
     if element.tag != "primitive":
-        raise UsageError(f"--node: only a primitive has parameters on a node, and '{element.get('id')}' is none")
+        raise UsageError(
+            f"--node: only primitives have node-specific parameters, and '{element.get('id')}' is not a primitive"
+        )
     value = operation_of(data, given.get("resource"), "start", given.get("node")).parameters.get(name)
     if value is None:
         text = f"Attribute '{name}' not found for '{element.get('id')}' on {given.get('node')}"

@@ -22,12 +22,12 @@ from pengine.local_zone import zone_here
 _M, _D = "Modes", "Data"
 TOOL = Tool(
     "crm_rule",
-    "say whether rules are in effect",
+    "check whether rules are in effect",
     (
         Option("check", ("-c", "--check"), "check the rules that --rule names", section=_M),
-        Option("xml-text", ("-X", "--xml-text"), "look into TEXT (- is standard input) instead of the CIB", REQUIRED,
+        Option("xml-text", ("-X", "--xml-text"), "use the XML in TEXT (- is standard input) instead of the CIB", REQUIRED,
                "TEXT", section=_D),
-        Option("date", ("-d", "--date"), "at this time instead of now", REQUIRED, "DATE", section=_D),
+        Option("date", ("-d", "--date"), "check at this time instead of now", REQUIRED, "DATE", section=_D),
         Option("rule", ("-r", "--rule"), "the rule's id; may be given several times", REQUIRED, "ID", section=_D),
     ),
     words=True,

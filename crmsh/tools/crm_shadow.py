@@ -28,24 +28,24 @@ from manage.patch_text import patch_lines
 _Q, _C, _A = "Queries", "Commands", "Additional options"
 TOOL = Tool(
     "crm_shadow",
-    "try changes of the configuration in a copy of it",
+    "test configuration changes in a shadow CIB",
     (
-        Option("which", ("-w", "--which"), "print the name of the copy in use (CIB_shadow)", section=_Q),
-        Option("display", ("-p", "--display"), "print its content", section=_Q),
-        Option("diff", ("-d", "--diff"), "print how it differs from the cluster's configuration", section=_Q),
-        Option("file", ("-F", "--file"), "print where its file is", section=_Q),
-        Option("create", ("-c", "--create"), "make a copy of the cluster's CIB", REQUIRED, "NAME", section=_C),
-        Option("create-empty", ("-e", "--create-empty"), "make one with an empty CIB", REQUIRED, "NAME", section=_C),
-        Option("commit", ("-C", "--commit"), "let the cluster have the configuration of the copy", REQUIRED, "NAME",
+        Option("which", ("-w", "--which"), "print the name of the active shadow CIB (CIB_shadow)", section=_Q),
+        Option("display", ("-p", "--display"), "print the active shadow CIB", section=_Q),
+        Option("diff", ("-d", "--diff"), "compare the active shadow CIB with the live CIB", section=_Q),
+        Option("file", ("-F", "--file"), "print the path of the active shadow CIB", section=_Q),
+        Option("create", ("-c", "--create"), "create a shadow copy of the live CIB", REQUIRED, "NAME", section=_C),
+        Option("create-empty", ("-e", "--create-empty"), "create an empty shadow CIB", REQUIRED, "NAME", section=_C),
+        Option("commit", ("-C", "--commit"), "apply a shadow CIB's configuration to the cluster", REQUIRED, "NAME",
                section=_C),
-        Option("delete", ("-D", "--delete"), "remove a copy", REQUIRED, "NAME", section=_C),
-        Option("edit", ("-E", "--edit"), "open the copy in use in your EDITOR", section=_C),
-        Option("reset", ("-r", "--reset"), "copy the cluster's CIB into it again", REQUIRED, "NAME", section=_C),
-        Option("switch", ("-s", "--switch"), "use another copy", REQUIRED, "NAME", section=_C),
-        Option("force", ("-f", "--force"), "do what overwrites or removes something", section=_A),
-        Option("batch", ("-b", "--batch"), "start no shell", section=_A),
-        Option("all", ("-a", "--all"), "commit: the whole CIB, with its status", section=_A),
-        Option("validate-with", ("-v", "--validate-with"), "create-empty: the schema that it claims", REQUIRED,
+        Option("delete", ("-D", "--delete"), "delete a shadow CIB", REQUIRED, "NAME", section=_C),
+        Option("edit", ("-E", "--edit"), "open the active shadow CIB in $EDITOR", section=_C),
+        Option("reset", ("-r", "--reset"), "overwrite a shadow CIB with the live CIB", REQUIRED, "NAME", section=_C),
+        Option("switch", ("-s", "--switch"), "switch to another shadow CIB", REQUIRED, "NAME", section=_C),
+        Option("force", ("-f", "--force"), "confirm a command that overwrites or deletes", section=_A),
+        Option("batch", ("-b", "--batch"), "do not start a new shell", section=_A),
+        Option("all", ("-a", "--all"), "with --commit: also replace the status section", section=_A),
+        Option("validate-with", ("-v", "--validate-with"), "with --create-empty: the schema to use", REQUIRED,
                "SCHEMA", section=_A),
     ),
     usage="query|command [options]",
@@ -107,7 +107,7 @@ def _commanded(call: ToolCall, command: str, name: str) -> int:
 def _checked(name: str) -> str:
     """Return a shadow name after checking that it is valid in a file name. Raise UsageError if not."""
     if not name or "/" in name or "\0" in name:
-        raise UsageError(f"'{name}' can't be the name of a shadow configuration: expected one without '/'")
+        raise UsageError(f"invalid shadow name '{name}': it must not be empty or contain '/'")
     return name
 
 
@@ -161,7 +161,7 @@ def _edit(name: str) -> int:
     except (OSError, ValueError) as error:
         raise Failure(exit_codes.SYSTEM_ERROR, f"Could not start the editor '{editor}' (EDITOR): {error}") from None
     if code:
-        raise Failure(exit_codes.ERROR, f"The editor '{editor}' ended with status {code}")
+        raise Failure(exit_codes.ERROR, f"The editor '{editor}' exited with status {code}")
     _document(_content(name), str(path))
     return exit_codes.OK
 
@@ -283,7 +283,7 @@ def _write(name: str, data: bytes) -> None:
     try:
         make_shadow_directory()
     except OSError as error:
-        text = f"Could not make {path.parent}: {error.strerror}; CIB_shadow_dir can name another directory"
+        text = f"Could not create {path.parent}: {error.strerror}; set CIB_shadow_dir to use another directory"
         raise Failure(exit_codes.CANNOT_CREATE, text) from None
     file_backend(str(path)).write(data)
 
