@@ -51,7 +51,7 @@ _NO_TICKET = "Must supply ticket ID with -t"
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; 0, 105 where there is no such ticket or attribute, 4 for what needs --force."""
+    """Run the tool. Return 0, 105 for an unknown ticket or attribute, or 4 if --force is required."""
     return run(TOOL, argv, _answer)
 
 
@@ -160,7 +160,7 @@ def _show_constraints(call: ToolCall, root: Element) -> int:
 
 
 def _constraint_tags(top: XmlTag, found: list[Element]) -> None:
-    """All constraints below their tickets, then the resources that these are about."""
+    """Add the constraints, grouped by ticket, and their resources to the XML output."""
     holder, by_ticket, resources = top.add("tickets"), dict[str, XmlTag](), dict[str, None]()
     for constraint in found:
         name = constraint.get("ticket", "")
@@ -228,7 +228,7 @@ def _named(given: Parsed) -> str:
 
 
 def _wanted(given: Parsed) -> dict[str, str]:
-    """The attributes to set: of several commands for the same one the last counts, each -S takes the -v after it."""
+    """Return the attributes to set. Each -S uses the following -v, and the last setting of an attribute wins."""
     wanted: dict[str, str] = {}
     waiting, value = "", given.get("attr-value") if given.has("attr-value") else None
     for key, text in given.given:

@@ -53,7 +53,7 @@ def _answer(call: ToolCall) -> int:
     reports = verify_cib(data, source)
     reports += further_reports(data, reports)
     is_malformed = any(report.severity == "error" for report in reports)
-    # crmsh pipes each commit through, shows what is said as errors, and asks the agents itself.
+    # crmsh pipes every commit through this tool, treats any output as an error, and checks the agents itself.
     is_readable = not any(each.severity == "error" and each.code.startswith(("xml.", "schema.")) for each in reports)
     if is_readable and (sys.stderr.isatty() or not call.given.has("xml-pipe")):
         copy = WorkingCopy(Document.from_bytes(data).root, with_status=False)

@@ -1,4 +1,4 @@
-"""`crmadmin`: who is the DC, the state of a controller, the nodes."""
+"""`crmadmin`: show the DC, the state of a controller, or the list of nodes."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def main(argv: list[str] | None = None) -> int:
 def _answer(call: ToolCall) -> int:
     given = call.given
     if given.has("nodes"):
-        # Bundled as -Nq or followed by a word, the types come as a word of their own.
+        # The node types may be given as a separate argument, as in `-N cluster`.
         return _nodes(call, given.get("nodes") or next(iter(given.words), ""))
     call.pass_over(given.words)
     if not any(given.has(key) for key in ("dc-lookup", "status", "health", "pacemakerd")):

@@ -1,7 +1,7 @@
-"""`pacemaker-schedulerd metadata` and its like: the options of the cluster and of fencing devices.
+"""Emulate `pacemaker-schedulerd metadata` and the same command of Pacemaker's other daemons.
 
-crmsh and pcs ask Pacemaker's daemons for them. Here one catalogue has all that the cluster heeds: the policy engine's
-name answers with it, and those of the other daemons have nothing to add.
+crmsh and pcs use these commands to discover options. `pacemaker-schedulerd` lists all cluster properties,
+`pacemaker-fenced` lists the fence device parameters, and the others list nothing.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from manage.ground.envelope import XmlTag
 from manage.ground.options import VERSION_LINE, UsageError
 
 _KINDS = {"boolean": "boolean", "select": "select", "integer": "integer", "percentage": "percentage"}
-"""The types that readers know; all others are texts to them."""
+"""The parameter types that crmsh and pcs understand. All other types are reported as strings."""
 
 
 def main_based(argv: list[str] | None = None) -> int:
@@ -47,7 +47,7 @@ def _run(name: str, settings: Sequence[Setting], argv: list[str] | None) -> int:
 
     def answer(call: ToolCall) -> int:
         if call.given.words == ["version"]:
-            call.write(f"CRM Version: {VERSION_LINE.removeprefix('Pacemaker ')}")  # whose third word crmsh takes
+            call.write(f"CRM Version: {VERSION_LINE.removeprefix('Pacemaker ')}")  # crmsh reads the third word
             return exit_codes.OK
         if call.given.words != ["metadata"]:
             raise UsageError("it answers to 'metadata' and 'version': 'heartbeat start' starts a node of Pacekeeper")
@@ -58,7 +58,7 @@ def _run(name: str, settings: Sequence[Setting], argv: list[str] | None) -> int:
 
 
 def described(name: str, settings: Sequence[Setting]) -> XmlTag:
-    """Settings as the meta-data of an agent."""
+    """Return settings in the format of OCF agent metadata."""
     agent = XmlTag("resource-agent", name=name, version=VERSION)
     agent.add("version", "1.1")
     agent.add("longdesc", f"Options that {name} knows", lang="en")

@@ -1,8 +1,10 @@
-"""`dlm_stonith`: tells the lock manager that a node was fenced since it failed, and sees to that where it was not.
+"""`dlm_stonith`: confirm to DLM that a failed node has been fenced, and fence it if necessary.
 
-dlm_controld runs it on one surviving node, with `node=ID` and `fail_time=SECONDS` (by that node's clock) on standard
-input, and throws its output away. Exit code 0 lets the others take the failed node's locks. After any other it asks the
-next node, and then begins again. It ends the program when the node is back with a new lock manager.
+dlm_controld runs this tool on one surviving node and discards its output. Standard input has `node=ID` and
+`fail_time=SECONDS`, by the local clock. Exit code 0 releases the failed node's locks. After any other code,
+dlm_controld tries the next node and eventually starts over. It kills the tool if the node rejoins with a new lock
+manager.
+
 Source: dlm_stonith(8), dlm.conf(5).
 """
 
@@ -40,9 +42,9 @@ was fenced since then, or a person has confirmed that it is down. Otherwise it h
 """,
 )
 NOTICED_S = 5.0
-"""So long the cluster has to notice the failure by itself,"""
+"""How long to wait for the cluster to detect the failure itself."""
 BEGUN_S = 60.0
-"""and so long to begin its own fencing, once it has. That one goes first: its delays decide who wins a cut."""
+"""How long to wait for the cluster's own fencing, whose delays decide which side survives a partition."""
 _LOOK_S = 0.2
 _INPUT_MAX = 65536
 _DIGITS_MAX = 20
@@ -81,7 +83,7 @@ def _number(text: str, what: str) -> int:
 
 
 def _name_of(node: int) -> str:
-    """By Corosync's list: the ids of the CIB may be from the time before this engine."""
+    """Return a node's name from Corosync's node list. The ids in the CIB may predate the switch to Corosync."""
     status = ask_heartbeat(exit_codes.INSUFFICIENT_PRIVILEGES)
     if status is None or status.engine != "corosync":
         raise Failure(exit_codes.NOT_CONFIGURED, "this node does not run on Corosync: see 'engine' in ha.cf")
@@ -92,7 +94,7 @@ def _name_of(node: int) -> str:
 
 
 def _see_fenced(client: Client, name: str, failed_at: int) -> None:
-    """Return when it is. Raises ClientError where it can't be fenced."""
+    """Wait until the node has been fenced after `failed_at`, requesting it if needed. Raise ClientError on failure."""
     begun = time.monotonic()
     refusal: ClientError | None = None
     while True:
@@ -108,27 +110,30 @@ def _see_fenced(client: Client, name: str, failed_at: int) -> None:
         elif not _has_changed(client, name, known):
             try:
                 client.fence(name, *_way(Document.from_bytes(client.query())))
-            except ClientError as error:  # where the node was the DC, the answer is lost with it
+            except ClientError as error:  # if the target was the DC, the reply is lost
                 refusal, begun = error, time.monotonic()
             else:
                 return
 
 
 def _has_changed(client: Client, name: str, known: FenceRecords) -> bool:
-    """A whole fencing fits into the time that a look at a large status takes."""
+    """Return whether the node's fencing records have changed.
+
+    Fencing can complete while a large status is being read.
+    """
     latest = client.fencing_of(name)
     return (latest.records, latest.fenced_until) != (known.records, known.fenced_until)
 
 
 def _will_fence(client: Client, name: str) -> bool:
-    """Whether the cluster itself wants the node fenced, or has not come to decide yet."""
+    """Return whether the cluster intends to fence the node, or has no DC yet to decide."""
     if not client.state().dc:
         return True
     return any(node.name == name and node.unclean for node in read_status(client.query()).nodes)
 
 
 def _way(document: Document) -> tuple[Literal["off", "reboot"], int]:
-    """The cluster's own action and time limit: equal requests share one fencing."""
+    """Return the cluster's fencing action and timeout. Using them lets the fencer merge this request with its own."""
     options = cluster_options(document)
     is_reboot = OptionsInForce(options.values).word("fencing-action") == "reboot"
     return "reboot" if is_reboot else "off", options.stonith_timeout_ms

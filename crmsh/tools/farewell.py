@@ -1,4 +1,4 @@
-"""Stops this machine's node for good: the messaging layer runs it where others have taken this node out."""
+"""Stop and disable this node permanently. The messaging layer runs this module after the node has been removed."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from manage.ground.failure import Failure
 
 
 def main() -> int:
-    """What goes wrong is told where the daemons write."""
-    # Before the stop, which is all that the others wait for: the machine may be rebooted right after it.
+    """Leave the cluster and return the exit code. Errors go to standard error, which is the daemon log."""
+    # Disable the service first. The other nodes wait only for the stop, and a reboot may follow immediately.
     with suppress(Failure):
         service.enable(wanted=False)
     try:

@@ -1,6 +1,6 @@
-"""`python -m crmsh.tools.fetch_authority`: a member takes the certificates for remote nodes from another one.
+"""Fetch the certificates for remote nodes from another member.
 
-The controller runs it where the configuration has such nodes and this member was off when the first one came.
+The controller runs this module if the member was offline when the first remote node was added.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from manage.ground.failure import Failure
 
 
 def main() -> int:
-    """The exit code says whether this node has them now."""
+    """Fetch the certificates, and return 0 if this node now has them."""
     try:
         members = LiveBackend().client().state().members
         return exit_codes.OK if fetch(NodeDirectories.from_environment().config, members) else exit_codes.NO_SUCH

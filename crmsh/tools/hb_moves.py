@@ -1,4 +1,4 @@
-"""`hb_standby` and `hb_takeover`: the classic Heartbeat's ways to move resources from this node, and to it.
+"""Classic Heartbeat's `hb_standby` and `hb_takeover`, which move resources from or to this node.
 
 Source: the manual pages hb_standby(1) and hb_takeover(1).
 """
@@ -51,7 +51,7 @@ def main_takeover(argv: list[str] | None = None) -> int:
 
 
 def share_held() -> str:
-    """Which share of the resources runs on this node. Raises BackendError."""
+    """Return which resources run on this node: all, local, foreign or none. Raise BackendError on error."""
     backend = live_backend()
     return held(read_copy(backend), own_name(backend))
 

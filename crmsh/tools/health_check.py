@@ -14,11 +14,11 @@ from manage.backend import LiveBackend
 from manage.ground.failure import Failure
 
 SECONDS_MAX = 200
-"""Ends the process if the controller, which has a shorter timeout, has died."""
+"""The process's own time limit, in case the controller, which has a shorter timeout, has died."""
 
 
 def main() -> int:
-    """Return the exit code."""
+    """Run the health checks, print the result as JSON and return the exit code."""
     signal.alarm(SECONDS_MAX)
     with suppress(OSError):
         Path("/proc/self/oom_score_adj").write_text("1000")

@@ -1,4 +1,4 @@
-"""XML that a tool was given by a file, an option or standard input."""
+"""Parse a tool's XML input and report errors in Pacemaker's format."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from manage.ground.failure import Failure
 
 
 def parse_given(call: ToolCall, data: bytes, source: str, refusal: str) -> Element:
-    """Return the root element; raises Failure with the tool's sentence, and why, where it is no XML."""
+    """Parse XML and return its root element. Raise Failure with the message `refusal` if it is malformed."""
     try:
         return parse(data, source)
     except CibError as error:
@@ -18,5 +18,5 @@ def parse_given(call: ToolCall, data: bytes, source: str, refusal: str) -> Eleme
 
 
 def unreadable(call: ToolCall, refusal: str, reason: str) -> Failure:
-    """Return what ends a tool that can't read its input. Programs get the tool's sentence alone."""
+    """Return the error for unreadable input. The detailed `reason` is omitted from XML output."""
     return Failure(exit_codes.DATA_ERROR, refusal, () if call.as_xml else (reason,))

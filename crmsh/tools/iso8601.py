@@ -1,4 +1,4 @@
-"""`iso8601`: read dates, durations and periods, and show them in another form."""
+"""`iso8601`: parse and convert dates, durations and periods."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ _FORMS = (("seconds", SECONDS), ("epoch", EPOCH), ("week", WEEK), ("ordinal", OR
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; 0, 2 for what is no date, 1 for another date than the expected."""
+    """Run the tool. Return 0, 1 if the result differs from --expected, or 2 for invalid input."""
     return run(TOOL, argv, _answer)
 
 
@@ -83,7 +83,7 @@ def _answer(call: ToolCall) -> int:
 
 
 def _moment(call: ToolCall, zone: tzinfo, now: int) -> tuple[int, tzinfo] | None:
-    """The date that all is about, with its zone; None where neither one nor the present was asked for."""
+    """Return the time and zone selected by --date or --now, or None if neither is given."""
     given = call.given
     if not given.has("date"):
         return (now, zone) if given.has("now") else None
@@ -114,7 +114,7 @@ def _tell(call: ToolCall, element: str, title: str, text: str) -> None:
 
 
 def _invalid(call: ToolCall, kind: str, text: str, error: ValueFormatError) -> Failure:
-    # Programs look for the one sentence in the XML.
+    # Programs expect exactly one error message in the XML.
     details = () if call.as_xml or not text else (str(error),)
     return Failure(exit_codes.INVALID_PARAMETER, f"Invalid {kind} specified: {text}", details)
 

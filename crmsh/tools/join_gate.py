@@ -1,7 +1,7 @@
-"""`python -m crmsh.tools.join_gate SECONDS [NODE KIND]`: the process in which a member waits for a new node.
+"""The background process in which a member waits for a new node. Its arguments are `SECONDS [NODE KIND]`.
 
-It outlives the command that started it: whoever has typed `crm cluster add` may go to the other machine, and may close
-the terminal. Its one line of output is the port and the token.
+It outlives `crm cluster add`, because the user may close the terminal before joining the other machine. Its only output
+is one line with the port and the token.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from manage.ground.failure import Failure, in_words
 
 
 def main(arguments: list[str]) -> int:
-    """Wait until the time is over, or a node has joined."""
+    """Wait until a node has joined or the invitation has expired, and return the exit code."""
     name, kind = "".join(arguments[1:2]), cast(Kind, "".join(arguments[2:3]) or "member")
     try:
         hold_open(NodeDirectories.from_environment(), float(arguments[0]), name, _let_go, kind)
@@ -32,7 +32,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _let_go(port: int, token: str) -> None:
-    """Say the one thing that the caller waits for, and hold nothing of his any more."""
+    """Print the port and token, then detach from the caller's standard streams."""
     sys.stdout.write(f"{port} {token}\n")
     sys.stdout.flush()
     null = os.open(os.devnull, os.O_RDWR)

@@ -1,4 +1,4 @@
-"""Single elements of the running cluster's CIB, for tools that agents call in monitors: the whole may be large."""
+"""Fetch individual elements of the live CIB, so that tools called by agents need not load the whole document."""
 
 from __future__ import annotations
 
@@ -14,10 +14,7 @@ __all__ = ["elements_at", "literal", "named_node"]
 
 
 def elements_at(client: Client, xpath: str, tag: str, *, no_children: bool = False) -> list[Element]:
-    """The elements of that name in what an XPath matches, itself or below; none where it matches nothing.
-
-    Raises ClientError.
-    """
+    """Return the `tag` elements at or below an XPath's matches, if any. Raise ClientError if the query fails."""
     try:
         found = parse_xml(client.query(xpath, no_children=no_children))
     except ClientError as error:
@@ -28,7 +25,7 @@ def elements_at(client: Client, xpath: str, tag: str, *, no_children: bool = Fal
 
 
 def named_node(client: Client, name: str) -> str:
-    """The name of a node that is given by it, in any case, or by its id. Raises ActionError, ClientError."""
+    """Resolve a node id or a case-insensitive name to the node's name. Raise ActionError or ClientError on failure."""
     path = f"/cib/status/node_state[@uname={literal(name)} or @id={literal(name)}]"
     names = [each.get("uname", "") for each in elements_at(client, path, "node_state", no_children=True)]
     if name in names or name == client.state().node:

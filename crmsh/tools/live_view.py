@@ -1,4 +1,4 @@
-"""`crm_mon` live: the status is drawn again when something changed; nothing is polled."""
+"""The live view of `crm_mon`, which subscribes to CIB changes instead of polling."""
 
 from __future__ import annotations
 
@@ -23,18 +23,18 @@ from manage.backend import Backend
 from manage.status.live_parts import LiveParts, fencing_views
 
 REDRAW_EVERY_S = 0.1
-"""Changes that come in a burst are drawn together."""
+"""The minimum time between redraws, which batches bursts of changes."""
 TICK_S = 1.0
-"""While something takes long, how long it does is drawn anew so often, from what is known."""
+"""The redraw interval while an action is pending, to update its elapsed time."""
 QUIET_TICK_S = 5.0
-"""While nothing happens, the time is drawn anew so often: a picture that stands still could be one that hangs."""
+"""The redraw interval while the cluster is idle. The advancing clock shows that the view has not hung."""
 USUAL_COLUMNS, USUAL_ROWS = 80, 24
-"""Of a terminal that does not say how large it is."""
+"""The size assumed for a terminal that does not report one."""
 Render = Callable[[bytes, "LiveParts | None"], str]
 
 
 class WatchedDocument:
-    """The document as the watch keeps it: patches are applied, anything unfitting asks for it anew."""
+    """A local copy of the CIB, updated by patches and reloaded if a patch does not apply."""
 
     def __init__(self) -> None:
         self._document: Document | None = None
@@ -42,7 +42,7 @@ class WatchedDocument:
         self.stale = True
 
     def take(self, event: WatchEvent) -> None:
-        """Bring the document up to an event of the watch."""
+        """Apply an event from the CIB subscription."""
         match event:
             case CibContent():
                 self._document = Document.from_bytes(event.xml, "the CIB")
@@ -59,7 +59,7 @@ class WatchedDocument:
                 self.advice = list(event.advice)
 
     def data(self, backend: Backend) -> bytes:
-        """The document's text; read again when the patches did not lead on."""
+        """Return the serialised CIB, reloading it first if the copy is stale."""
         if self.stale or self._document is None:
             data = backend.read()
             self._document = Document.from_bytes(data, "the CIB")
@@ -69,7 +69,7 @@ class WatchedDocument:
 
 
 def watch(backend: Backend, render: Render, out: TextIO) -> int:
-    """Draw until q or Ctrl-C, or until the cluster on this node goes away."""
+    """Display the status until the user presses q or Ctrl-C, or the connection to the cluster is lost."""
     document = WatchedDocument()
     lock = threading.Lock()
     changed = threading.Event()
@@ -118,10 +118,10 @@ def watch(backend: Backend, render: Render, out: TextIO) -> int:
 
 @contextmanager
 def _new_sizes(tell: Callable[[], None]) -> Iterator[None]:
-    """While it lasts, a terminal that got another size calls `tell`.
+    """Call `tell` whenever the terminal is resized.
 
-    A thread waits for the signal: a handler would run in the middle of whatever the main thread does. Threads that are
-    to live beside it are started within, or the signal may go to them and be lost.
+    A thread waits for SIGWINCH, because a handler would interrupt the main thread at any point. Start other threads
+    inside this context, or they may receive the signal and discard it.
     """
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGWINCH})
 
@@ -139,7 +139,7 @@ def _new_sizes(tell: Callable[[], None]) -> Iterator[None]:
 
 @contextmanager
 def _keys(leave: Callable[[], None]) -> Iterator[None]:
-    """While it lasts, q on the terminal calls `leave`, without a return key and without an echo."""
+    """Call `leave` when the user presses q. The terminal is in cbreak mode meanwhile."""
     if not sys.stdin.isatty():
         yield
         return
@@ -160,7 +160,7 @@ def _keys(leave: Callable[[], None]) -> Iterator[None]:
 
 
 def draw(text: str, out: TextIO) -> None:
-    """On a terminal: in place of the old picture, cut to its height; elsewhere one picture after the other."""
+    """Replace the terminal's contents with the text, truncated to fit. Append the text to any other stream."""
     if not out.isatty():
         out.write(text + "\n")
         out.flush()
@@ -168,13 +168,13 @@ def draw(text: str, out: TextIO) -> None:
     size = os.get_terminal_size(out.fileno())
     # Serial consoles and recorded sessions don't know their size, and say 0.
     lines = fitting(text.splitlines(), size.columns or USUAL_COLUMNS, size.lines or USUAL_ROWS)
-    # Home and erase in one write with the picture: tabs would leave parts of the old one standing.
+    # Clear the screen in the same write. Overwriting is not enough, because tabs do not erase.
     out.write("\x1b[H\x1b[J" + "".join(f"{line}\n" for line in lines))
     out.flush()
 
 
 def fitting(lines: list[str], columns: int, rows: int) -> list[str]:
-    """The lines that fit on a terminal, on which long ones take several rows; with a last one that says what is cut."""
+    """Return the lines that fit on the terminal, allowing for wrapping, and a final note if any were omitted."""
     room = rows - 1
     needed = [max(1, -(-len(_COLOUR.sub("", line).expandtabs(8)) // columns)) for line in lines]
     if sum(needed) <= room:

@@ -1,7 +1,7 @@
-"""Whether a node is a member, in the words that programs look for in `cibadmin`'s answers.
+"""Convert the membership timestamps in `cibadmin` output to the legacy values `true` and `online`.
 
-Pacemaker wrote `true` and `online` before 2.1.7, and writes since when it is so today, as we do. Programs that know
-times know the words too; older ones, such as DRBD's fence handlers and rabbitmq-cluster, know the words alone.
+Pacekeeper stores timestamps, as Pacemaker does since 2.1.7. Current programs accept both forms, but older ones, such as
+DRBD's fence handlers and rabbitmq-cluster, understand only the legacy values.
 """
 
 from __future__ import annotations
@@ -15,8 +15,10 @@ _MEMBER, _ONLINE = "in_ccm", "crmd"
 
 
 def put_words(answer: Element) -> None:
-    """Write the words in the place of the times. How long a node has been waited for stays: the policy engine, which
-    may be given the answer, acts by it."""
+    """Replace membership timestamps with the legacy values.
+
+    A pending node keeps its timestamp, because the scheduler needs it if the output is used as its input.
+    """
     for state in answer.iter("node_state"):
         since, online = state.get(_MEMBER), state.get(_ONLINE)
         if since is not None and since.isdigit() and (since == "0" or online != "0"):
@@ -26,12 +28,12 @@ def put_words(answer: Element) -> None:
 
 
 def is_about_words(asked: Request) -> bool:
-    """Whether the XPath may depend on them, so that only a document that has them can be searched."""
+    """Return whether a query's XPath may refer to `in_ccm` or `crmd`, and so must run on a converted document."""
     return _MEMBER in asked.xpath or f"@{_ONLINE}" in asked.xpath
 
 
 def search(data: bytes, asked: Request) -> bytes:
-    """Answer a query by a cluster's whole document. Raises CibError."""
+    """Run a query on the whole CIB after converting its timestamps. Raise CibError on failure."""
     document = Document.from_bytes(data, "the CIB")
     put_words(document.root)
     return query(document, asked)

@@ -1,4 +1,4 @@
-"""What the messaging layer of this node says, for tools that tell of nodes, links and quorum."""
+"""Query the local heartbeat daemon for its nodes, links and quorum."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ ASK_S_MAX = 5.0
 
 
 def ask_heartbeat(refused: int) -> Status | None:
-    """None where heartbeat does not run. Raises Failure with the exit code `refused` for a user who may not ask."""
+    """Return heartbeat's status, or None if it is not running.
+
+    Raise Failure with code `refused` if access is denied.
+    """
     try:
         with BlockingConnection(NodeDirectories.from_environment().heartbeat_socket, timeout_s=ASK_S_MAX) as connection:
             connection.send(msgspec.msgpack.encode(StatusQuery()))

@@ -1,4 +1,4 @@
-"""What the DC runs each night: it reads the last drill, and prints this one."""
+"""The process in which the DC runs the nightly drill. It reads the previous result and prints the new one."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ from manage.drill.worsening import Night, kept_versions
 from manage.ground.failure import Failure
 
 SECONDS_MAX = 1900
-"""For one whose controller has died; else that ends it before."""
+"""The process's own time limit, in case the controller, which has a shorter timeout, has died."""
 
 
 def main() -> int:
-    """Return the exit code."""
+    """Run the drill, print the result as JSON and return the exit code."""
     signal.alarm(SECONDS_MAX)
     with suppress(OSError):
-        Path("/proc/self/oom_score_adj").write_text("1000")  # where memory is short it goes first
+        Path("/proc/self/oom_score_adj").write_text("1000")  # be the OOM killer's first choice
     before, backend = drilled_in(sys.stdin.buffer.read()), LiveBackend()
     try:
         night = Night(backend.parsed(), gather(backend), int(time.time()))

@@ -1,4 +1,4 @@
-"""`pacemakerd`: what agents and programs ask Pacemaker's daemon before they ask the cluster, and stopping the node."""
+"""`pacemakerd`: report the version and features that agents and tools check, or stop the node."""
 
 from __future__ import annotations
 
@@ -38,8 +38,8 @@ def _answer(call: ToolCall) -> int:
     if call.given.has("features"):
         call.say(f"{VERSION_LINE} Supporting v{FEATURE_SET}: {' '.join(FEATURES)}\n")
     elif call.given.has("shutdown"):
-        need_own_process()  # those of the node end with it
-        open_backend().client()  # where nothing runs, or a file is meant, nothing can be stopped
+        need_own_process()  # the pre-forked workers stop with the node
+        open_backend().client()  # fail if the cluster is not running or a CIB file is selected
         service.stop()
     else:
         raise UsageError("it starts nothing: 'heartbeat start' starts this node")

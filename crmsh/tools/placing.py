@@ -1,4 +1,4 @@
-"""`pacekeeper install`, `place` and the ways back: Pacekeeper on this machine, and whom the tools' names stand for."""
+"""`pacekeeper install`, `uninstall`, `place` and `take-back`, which manage system files and command names."""
 
 from __future__ import annotations
 
@@ -77,15 +77,15 @@ def _uninstall(_call: ToolCall) -> int:
     directories = NodeDirectories.from_environment()
     if is_remote_machine(directories.config):
         remote_service.stop(directories)
-    if package_home() is None:  # a package's own scripts have done it
+    if package_home() is None:  # a package's maintainer scripts have already stopped the services
         _stop_all()
-    inviting.withdraw(directories)  # whoever waits for a new node would go on listening
+    inviting.withdraw(directories)  # an open invitation would otherwise keep listening
     machine.uninstall()
     return exit_codes.OK
 
 
 def _stop_all() -> None:
-    """Without its unit a node would not leave in order at a shutdown. Raises Failure."""
+    """Stop the node and its auxiliary services, which could not shut down cleanly without their units."""
     service.run_program([*service.own_command("heartbeat.command"), "stop"], seconds=service.STOP_S_MAX)
     names = (CONSOLE, REMOTE, "heartbeat-arbiter.service")
     beside = [name for name in names if Path("/etc/systemd/system", name).is_file()]

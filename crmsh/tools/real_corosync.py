@@ -1,4 +1,4 @@
-"""Where Corosync is the engine its tools are the real ones, also for who has ours first in his path."""
+"""With the Corosync stack, run Corosync's own tools even if our emulations come first in PATH."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from host.corosync import here
 
 
 def hand_over(name: str, argv: list[str] | None) -> None:
-    """Become Corosync's program of this name; returns where it is not the engine."""
+    """Replace this process with Corosync's program `name`. Return if the cluster does not use Corosync."""
     if here.is_engine() and (program := here.real_program(name)) is not None:
         need_own_process()
         os.execv(program, [name, *(sys.argv[1:] if argv is None else argv)])

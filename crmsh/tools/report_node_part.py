@@ -1,6 +1,6 @@
-"""One node's part of a report: its logs, inputs of the policy engine, configuration, status, versions.
+"""Collect one node's data for a report: logs, scheduler inputs, configuration, status and versions.
 
-What can't be had is told, and does not keep the rest from being collected.
+Unavailable items are reported and do not stop the collection.
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ from pengine.local_zone import zone_here
 
 SYSTEM_LOGS = ("/var/log/syslog", "/var/log/messages")
 COMMANDS = ("uptime", "ip -brief address", "df -h", "free -m", "ps -eo pid,ppid,etime,rss,comm")
-"""What the machine says of itself, in system.txt."""
+"""The commands whose output goes into system.txt."""
 OF_COROSYNC = ("corosync -v", "corosync-cfgtool -n", "corosync-quorumtool -s", "corosync-cmapctl runtime.config.")
 COMMAND_S_MAX = 20
 
 
 class NodePart:
-    """Writes this node's files into a directory. `problems`: what could not be had, in sentences."""
+    """Writes this node's report files to a directory. `problems` describes the items that are missing."""
 
     def __init__(self, into: Path, request: ReportRequest, backend: Backend, directories: NodeDirectories) -> None:
         self._into = into
@@ -52,7 +52,7 @@ class NodePart:
         self.problems: list[str] = []
 
     def collect(self) -> None:
-        """Write everything. Raises OSError where the report can't be written."""
+        """Collect all files. Raise OSError if the report cannot be written."""
         self._into.mkdir(parents=True, exist_ok=True)
         log = Path(self._request.log) if self._request.log else log_of(self._directories)
         self._log(log, LOG_NAMES[0])
@@ -112,7 +112,7 @@ class NodePart:
         self._write(INCIDENTS, msgspec.json.encode(account).decode())
 
     def _cib(self) -> None:
-        """The document that is in force, or the one on the disk, and both ways to read it."""
+        """Write the live CIB, or else the stored one, as XML and in crm syntax, and write the status if available."""
         backend = self._backend
         try:
             data = backend.read()
@@ -132,7 +132,7 @@ class NodePart:
         self._tell("configuration.txt", lambda: configuration_text(data))
 
     def _earlier_versions(self) -> None:
-        """Those of the configuration that were made in the time frame, and the one before: who changed what."""
+        """Copy the archived configurations from the time range, and the last one before it."""
         since, until = self._request.since, self._request.until
         try:
             for each in archived(self._directories.cib) if self._directories.cib.is_dir() else ():
@@ -155,7 +155,7 @@ class NodePart:
             self.problems.append(f"{name} is missing: {error.text}")
 
     def _configuration_files(self) -> None:
-        """ha.cf and haresources; authkeys never."""
+        """Copy ha.cf and haresources with their secrets masked. authkeys is never included."""
         for name, masked in (("ha.cf", self._masking.ha_cf), ("haresources", self._masking.text)):
             path = self._directories.config / name
             if path.is_file():
@@ -165,10 +165,10 @@ class NodePart:
                     self.problems.append(f"{path} can't be read by this user")
 
     def _corosync(self) -> None:
-        """Its file, what it says of links and votes, and its log; its key never."""
+        """Collect corosync.conf, Corosync's link and quorum status, and its log. Its key is never included."""
         self._tell("corosync.conf", lambda: self._masking.corosync_conf(readable(here.read_text())))
         self._write("corosync.txt", "".join(map(_said, OF_COROSYNC)))
-        with suppress(Failure):  # it is told above
+        with suppress(Failure):  # already reported above
             if log := here.read_root().get("logging.logfile"):
                 self._log(Path(log), "corosync.log")
 
@@ -198,12 +198,12 @@ def _versions() -> str:
         with open("/etc/os-release", encoding="utf-8") as file:
             lines += [line.partition("=")[2].strip().strip('"') for line in file if line.startswith("PRETTY_NAME=")]
     except OSError:
-        pass  # the kernel's name has to do
+        pass  # the kernel version is enough
     return "\n".join(lines)
 
 
 def _said(command: str) -> str:
-    """What a command printed, below its name."""
+    """Run a command and return its output, headed by the command line."""
     try:
         done = subprocess.run(
             command.split(), stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace",

@@ -1,4 +1,4 @@
-"""`crm_resource --validate` and `--force-…`: an agent's operation on this node, past the cluster."""
+"""`crm_resource --validate` and `--force-*`: run an agent action on this node, bypassing the cluster."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ ACTIONS = {
     "force-promote": "promote",
     "force-demote": "demote",
 }
-"""By their options the actions of agents."""
+"""The agent action of each option."""
 _MAKES_ACTIVE = ("start", "promote")
 _ONLY_LOOK = ("validate-all", "monitor")
 _STATUS_WORDS = {OperationStatus.DONE: "complete", OperationStatus.TIMEOUT: "Timed Out"}
 
 
 def by_hand(call: ToolCall, backend: Backend) -> int:
-    """Run what the options ask for; the agent's exit code is ours. Raises Failure, UsageError."""
+    """Run the requested agent action and return the agent's exit code. Raise Failure or UsageError on error."""
     given = call.given
     option = next(name for name in ACTIONS if given.has(name))
     overrides = named_values([*given.words, *(value for key, value in given.given if key == "option")])
@@ -72,7 +72,7 @@ def _ended(call: ToolCall, code: int, last: str) -> int:
 
 
 def _refuse_active(data: bytes, name: str, action: str) -> None:
-    """Refuse to start by hand what the cluster has running elsewhere: started twice, it may destroy data."""
+    """Reject a manual start or promotion of a resource that is active elsewhere. Running it twice can corrupt data."""
     elsewhere = [node for node, _ in places_of(data, name) if node != os.uname().nodename]
     if elsewhere:
         raise Failure(

@@ -1,4 +1,4 @@
-"""`crm_resource --cleanup` and `--refresh`: forget failures, or the whole history."""
+"""`crm_resource --cleanup` and `--refresh`: clear failures, or the whole operation history."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from manage.configuration.working_copy import WorkingCopy
 
 
 def cleanup(call: ToolCall, backend: Backend) -> int:
-    """Clean up, and say what where, in the words that programs look for."""
+    """Clean up resources and report the result in Pacemaker's wording, which programs parse."""
     given, copy = call.given, read_copy(backend)
     resource, node = given.get("resource"), given.get("node") and known_node(copy, given.get("node"))
     if resource:
@@ -37,7 +37,7 @@ def cleanup(call: ToolCall, backend: Backend) -> int:
     elif not resource:
         told = [f"Cleaned up all resources on {node or 'all nodes'}"]
     if element is None and resources_left(copy) - set(copy.names("primitive")):
-        told.append(done.text)  # what became of resources that are no longer configured
+        told.append(done.text)  # the result for orphaned resources
     call.inform("".join(f"{line}\n" for line in told))
     return exit_codes.OK
 
@@ -52,13 +52,13 @@ def _only_permitted_node(backend: Backend) -> str:
 
 
 def cleaned_up(resource: Element, nodes: list[str]) -> list[str]:
-    """A line for each primitive in it on each node."""
+    """Return a "Cleaned up" line for each primitive of a resource on each node."""
     names = [each.get("id") for each in descendants(resource) if each.tag == "primitive"]
     return [f"Cleaned up {name} on {node}" for name in names for node in nodes]
 
 
 def check_known(copy: WorkingCopy, name: str) -> Element | None:
-    """The resource of that name; None for what is left of a deleted one. Raises ActionError."""
+    """Return the named resource, or None if it is an orphan with remaining history. Raise ActionError if unknown."""
     try:
         return found_resource(copy, name)
     except ActionError:

@@ -1,4 +1,4 @@
-"""`crm_resource --digests`: what the histories have of a resource's parameters, as they are now."""
+"""`crm_resource --digests`: compute the parameter digests that an operation would record in the history."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def digests(call: ToolCall, backend: Backend) -> int:
 
 
 def _recorded(data: bytes, name: str, node: str) -> tuple[Collection[str], Collection[str] | None]:
-    """What the last start there has recorded of the agent: secret parameters, and those that need a restart."""
+    """Return the private and the non-reloadable parameters recorded by the resource's last start on a node."""
     cluster, resource = primitive_of(data, name)
     where = find_node(cluster, node, node)
     history = cluster.history(resource.base_id, where.name_lower) if where is not None else None

@@ -1,4 +1,4 @@
-"""`crm_resource --fail`: let the cluster recover a resource as if a monitor had failed."""
+"""`crm_resource --fail`: make the cluster recover a resource as if its monitor had failed."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ from manage.ground.options import UsageError
 from manage.status.locating import places_of
 
 _OPERATION = "asyncmon"
-"""A result that nobody ordered. Source: Pacemaker's controller, which records this one."""
+"""The operation name that Pacemaker's controller records for an unsolicited failure."""
 _KEY = "0:0:0:00000000-0000-0000-0000-000000000000"
-"""Of no transition; 0 was expected."""
+"""A transition key that belongs to no transition and expects exit code 0."""
 
 
 def fail(call: ToolCall, backend: Backend) -> int:
-    """Record a failure where the resource runs, and count it."""
+    """Record a failure on the node where the resource runs, and increment its fail count."""
     data, name, node = backend.read(), call.given.get("resource"), call.given.get("node")
     copy = WorkingCopy.from_bytes(data)
     check_known(copy, name)
@@ -62,7 +62,10 @@ def fail(call: ToolCall, backend: Backend) -> int:
 
 
 def _without_last(request: Request) -> Request:
-    """Leave the last ordered result in its place: it says whether the resource is promoted."""
+    """Keep only the failure entry of a history update.
+
+    The existing last result shows whether the resource is promoted.
+    """
     written = parse_xml(request.xml)
     for entry in list(written.iter("lrm_rsc_op")):
         if not entry.get("id", "").endswith("_last_failure_0"):

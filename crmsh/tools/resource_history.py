@@ -1,4 +1,4 @@
-"""`crm_resource -O` and `-o`: the operations that are recorded."""
+"""`crm_resource -O` and `-o`: list the operations in the resource history."""
 
 from __future__ import annotations
 
@@ -24,10 +24,10 @@ _PENDING = 193
 def _recorded(
     data: Document | bytes, resource: str, node: str, everything: bool
 ) -> Iterator[tuple[str, str, str, ResourceView | None, HistoryEntry]]:
-    """What ran, oldest first: node, resource, operation key, the resource's view, the result. Empty names mean all.
+    """Yield the node, resource, operation key, resource view and result of each recorded operation, oldest first.
 
-    Without `everything` only what counts now: nothing of a resource that was stopped last, nothing before its last
-    start.
+    An empty `resource` or `node` matches all. Unless `everything` is set, skip stopped resources and operations before
+    the last start.
     """
     document = Document.of(data)
     views = {p.id: p for r in read_status(data).resources for p in r.primitives()}
@@ -46,7 +46,7 @@ def _recorded(
 
 
 def _times(data: Document | bytes) -> dict[tuple[str, str], str]:
-    """Execution times in milliseconds by node name and entry id of the history."""
+    """Return the execution times in milliseconds, keyed by node name and history entry id."""
     found: dict[tuple[str, str], str] = {}
     for entry in Document.of(data).root.iter("lrm_rsc_op"):
         state = next(entry.iterancestors("node_state"), None)
@@ -63,7 +63,7 @@ def _word(entry: HistoryEntry) -> str:
 def operation_lines(
     data: Document | bytes, resource: str = "", node: str = "", *, everything: bool = False
 ) -> list[str]:
-    """The operations, one a line, as crm_resource prints them."""
+    """Return one line per operation, in crm_resource's format."""
     times = _times(data)
     lines = []
     for where, name, key, view, entry in _recorded(data, resource, node, everything):
@@ -78,7 +78,7 @@ def operation_lines(
 
 
 def history(call: ToolCall, backend: Backend) -> int:
-    """Print the operations, one a line, or as XML."""
+    """Print the recorded operations as text or XML."""
     given, data = call.given, backend.read()
     resource, node, everything = given.get("resource"), given.get("node"), given.has("list-all-operations")
     if not call.as_xml:
@@ -88,7 +88,7 @@ def history(call: ToolCall, backend: Backend) -> int:
     times = _times(data)
     recorded = list(_recorded(data, resource, node, everything))
     if not recorded:
-        return exit_codes.OK  # the schema has no empty list of them
+        return exit_codes.OK  # the schema does not allow an empty `operations` element
     listed = call.root.add("operations")
     for where, name, key, view, entry in recorded:
         standard, _, rest = view.agent.partition(":") if view else ("", "", "")

@@ -27,7 +27,7 @@ def _end(call: ToolCall) -> str:
 
 
 def _role(call: ToolCall, copy: WorkingCopy, name: str) -> str:
-    """Raises ActionError where a constraint for the role would have no effect."""
+    """Return the role for the constraint. Raise ActionError if --promoted is given for a resource outside a clone."""
     if not call.given.has("promoted"):
         return "Started"
     nesting = Nesting.of(copy.root)
@@ -38,7 +38,7 @@ def _role(call: ToolCall, copy: WorkingCopy, name: str) -> str:
 
 
 def _subject(call: ToolCall, backend: Backend) -> tuple[str, list[str]]:
-    """The resource, and where it runs. Raises ActionError, also for a node that is not there."""
+    """Return the resource id and the nodes that it runs on. Raise ActionError for an unknown resource or node."""
     copy, node = read_copy(backend), call.given.get("node")
     name = found_resource(copy, call.given.get("resource")).get("id", "")
     if node and copy.find_node(node) is None and node not in copy.all_node_names():
@@ -47,7 +47,7 @@ def _subject(call: ToolCall, backend: Backend) -> tuple[str, list[str]]:
 
 
 def move(call: ToolCall, backend: Backend) -> int:
-    """Let a resource run elsewhere. Raises ActionError."""
+    """Move a resource to --node, or ban it from its current node. Raise ActionError on failure."""
     node = call.given.get("node")
     if not node:
         return ban_resource(call, backend)
@@ -66,7 +66,7 @@ def _tell_of_the_whole(call: ToolCall, backend: Backend, name: str) -> None:
 
 
 def ban_resource(call: ToolCall, backend: Backend) -> int:
-    """Keep a resource from a node. Raises ActionError."""
+    """Ban a resource from a node. Raise ActionError on failure."""
     name, here = _subject(call, backend)
     if not call.given.get("node") and len(here) != 1:
         raise ActionError(
@@ -91,7 +91,7 @@ def ban_resource(call: ToolCall, backend: Backend) -> int:
 
 
 def clear_resource(call: ToolCall, backend: Backend) -> int:
-    """Remove what move and ban made. Raises ActionError."""
+    """Remove the constraints created by --move and --ban. Raise ActionError on failure."""
     removed: list[str] = []
 
     def change(copy: WorkingCopy) -> None:

@@ -1,4 +1,4 @@
-"""One value of a resource with crm_resource: --get-parameter, --set-parameter, --delete-parameter."""
+"""`crm_resource --get-parameter`, `--set-parameter` and `--delete-parameter`."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def _tag(call: ToolCall) -> str:
 
 
 def get_value(call: ToolCall, backend: Backend) -> int:
-    """Print a value. Raises ActionError where there is none."""
+    """Print a resource's parameter or attribute. Raise ActionError if it is not set."""
     given, copy = call.given, read_copy(backend)
     name, element = given.get("get-parameter"), found_resource(copy, given.get("resource"))
     value = element.get(name) if given.has("element") else _value(call, copy, element, name)
@@ -48,7 +48,7 @@ def get_value(call: ToolCall, backend: Backend) -> int:
         text = f"Attribute '{name}' not found for '{element.get('id')}'"
         if not given.has("element"):
             raise ActionError(exit_codes.NO_SUCH, text)
-        # An attribute of an element is optional: its absence is told, and is no failure.
+        # XML attributes are optional, so a missing one is only a warning.
         call.warn(text)
         return exit_codes.OK
     tell_value(call, name, value)
@@ -56,14 +56,14 @@ def get_value(call: ToolCall, backend: Backend) -> int:
 
 
 def tell_value(call: ToolCall, name: str, value: str) -> None:
-    """The answer to --get-parameter."""
+    """Print the result of --get-parameter."""
     if call.as_xml:
         call.root.add("list", name="attributes", count=1).add("item", value, name=name)
     call.say(f"{value}\n")
 
 
 def _value(call: ToolCall, copy: WorkingCopy, element: Element, name: str) -> str | None:
-    """The value that counts, which may be that of a clone, a group or the defaults; with ids, the one that is there."""
+    """Return the effective value, including inherited values and defaults. With a set or nvpair id, use only that."""
     tag, set_id, pair_id = _tag(call), call.given.get("set-name"), call.given.get("nvpair")
     own = get_parameter(element, tag, name, set_id, pair_id)
     if own is None and (source := copy.find(element.get("template", ""))) is not None:
@@ -75,8 +75,9 @@ def _value(call: ToolCall, copy: WorkingCopy, element: Element, name: str) -> st
 
 
 def _as_decided(copy: WorkingCopy, names: tuple[str, ...], tag: str) -> dict[str, str] | None:
-    """What the policy engine makes of the first resource that it has by one of the names; a template is none."""
-    document = Document(without_status(copy.cib))  # agents ask in each monitor, and that is most of the document
+    """Return the values that the scheduler computes for the first resource in `names`, or None, as for a template."""
+    # Omit the status, which is most of the CIB: agents run this query in every monitor.
+    document = Document(without_status(copy.cib))
     try:
         cluster = read_cluster(unpack(document, zone_here()), int(time.time()))
     except BeyondBoundsError:
@@ -88,14 +89,14 @@ def _as_decided(copy: WorkingCopy, names: tuple[str, ...], tag: str) -> dict[str
         return parameters_on(cluster, resource, None)
     if resource.kind != CLONE:
         return resource.meta
-    # What a clone implies is told of its instances alone.
+    # A clone's implicit meta attributes are reported only for its instances.
     blocks = (cluster.state.resource_defaults, resource.definition.meta)
     said = {name for block in blocks for name in evaluate_for(cluster, block, resource)}
     return {name: value for name, value in resource.meta.items() if name in said or name not in _IMPLIED}
 
 
 def set_value(call: ToolCall, backend: Backend) -> int:
-    """Set a value where it is, else add it. Raises ActionError, UsageError."""
+    """Update or add a resource's parameter or attribute. Raise ActionError or UsageError on failure."""
     name, value = call.given.get("set-parameter"), call.given.get("value")
     if not call.given.has("value"):
         raise UsageError("You need to supply a value with the -v option")
@@ -130,7 +131,7 @@ def _tell_written(call: ToolCall, copy: WorkingCopy, written: list[Written]) -> 
 
 
 def delete_value(call: ToolCall, backend: Backend) -> int:
-    """Remove a value; it is no error where there is none. Raises ActionError."""
+    """Delete a resource's parameter or attribute if it is set. Raise ActionError on failure."""
     name = call.given.get("delete-parameter")
 
     def change(copy: WorkingCopy) -> None:
@@ -148,15 +149,14 @@ def delete_value(call: ToolCall, backend: Backend) -> int:
     return exit_codes.OK
 
 
-# --- which resources are meant
+# --- selecting the resources to change
 
 
 def _targets(call: ToolCall, copy: WorkingCopy, element: Element, name: str, what: str) -> list[Element]:
-    """The resources to change: the named one, or those whose own value would override it.
+    """Return the resources to change: the named one, and those whose own value would override it.
 
-    A clone and its primitive share meta attributes: the one that has the value is changed. Members of a group that
-    have a value of their own are changed with the group. --force changes the named resource only. --recursive adds
-    what is colocated with it.
+    For a clone and its primitive, the one that already has the meta attribute is changed. Group members with their own
+    value are changed with the group. --force changes only the named resource, and --recursive adds colocated resources.
     """
     given = call.given
     if not given.has("force") and not given.has("nvpair"):
@@ -208,7 +208,7 @@ def _holders(call: ToolCall, element: Element, name: str, what: str) -> list[Ele
 
 
 def _with_colocated(copy: WorkingCopy, start: list[Element]) -> list[Element]:
-    """These and, in depth, the resources that a positive score places with them."""
+    """Return the given resources and, recursively, all that are colocated with them by a positive score."""
     found: list[Element] = []
     pending = list(reversed(start))
     while pending:

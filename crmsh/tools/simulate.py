@@ -1,4 +1,4 @@
-"""`crm_simulate` as a process of its own, for which starting and ending count as much as a small simulation."""
+"""The entry point of `crm_simulate`, optimised for fast start-up and exit."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def command() -> NoReturn:
-    """Run, and end the process without taking the interpreter apart, which takes as long as a decision.
+    """Run crm_simulate and exit without interpreter shutdown, which takes as long as a scheduler run.
 
-    What was written has been flushed by then, and every file is closed. What is made, modules included, is needed until
-    then: the cyclic collector would look through it in vain.
+    All files are flushed and closed by then. Garbage collection is disabled, because nearly all objects live until
+    exit.
     """
     gc.disable()
     status = main()

@@ -1,4 +1,4 @@
-"""The command line of `crm_simulate`: its options, and what they ask for."""
+"""The options of `crm_simulate` and their parsing."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ TOOL = Tool(
         Option("profile", ("-P", "--profile"), "process all XML files in DIR and show how long each takes", REQUIRED,
                "DIR", section=_O),
         Option("repeat", ("-N", "--repeat"), "with --profile: process each file N times", REQUIRED, "N", section=_O),
-        # What these two ask for is done in any case, in Pacemaker's too: they are taken for the scripts that name them.
+        # These two are accepted for compatibility. Their behaviour is always on, as in Pacemaker.
         Option("pending", ("-j", "--pending"), ""),
         Option("fancy", ("--text-fancy",), ""),
         Option("node-up", ("-u", "--node-up"), "bring a node online; one that is not there is added", REQUIRED, "NODE",
@@ -113,7 +113,7 @@ LIVE, STANDARD_INPUT = "", "-"
 
 
 class Arguments:
-    """What a command line asks for."""
+    """The parsed command line of `crm_simulate`."""
 
     __slots__ = (
         "all_actions",
@@ -143,7 +143,7 @@ class Arguments:
     )
 
     def __init__(self, given: Parsed) -> None:
-        """Raises UsageError where values make no sense."""
+        """Interpret the options. Raise UsageError for invalid values or combinations."""
         self.simulate = any(given.has(name) for name in _SIMULATES)
         self.decide = self.simulate or any(given.has(name) for name in _SHOWS_DECISION)
         self.in_place = given.has("in-place")
@@ -165,11 +165,11 @@ class Arguments:
         if self.explain and len(given.words) > 1:
             raise UsageError(f"unexpected argument '{given.words[-1]}'")
         self.unread: list[str] = []
-        """Why a result that was to be supposed is not; the simulation goes on without it, as Pacemaker's does."""
+        """Warnings about invalid OPSPECs. Like Pacemaker, the simulation continues without them."""
         self.profile = given.get("profile")
         self.repeat = _number("--repeat", given.get("repeat", "1"))
         self.source = _source(given)
-        """The file to work on; `LIVE`: the cluster's document, or that of a shadow copy or CIB_file."""
+        """The input file, or `LIVE` for the CIB that the environment selects."""
         self.as_pacekeeper = given.has("as-pacekeeper")
         self.failures: tuple[OperationFailure, ...] = tuple(each.result for each in self._results(given.all("op-fail")))
         self.injections = _injections(given)
@@ -198,7 +198,7 @@ def _number(option: str, value: str) -> int:
 
 
 def _source(given: Parsed) -> str:
-    """Return where the document comes from; of several answers the last one counts."""
+    """Return the source of the CIB. If several options name one, the last wins."""
     source = LIVE
     for name, value in given.given:
         if name == "xml-file":

@@ -1,4 +1,4 @@
-"""`stonith_admin`: fence nodes, confirm that one is down, the history, the devices and their agents."""
+"""`stonith_admin`: fence nodes, confirm manual fencing, and query the fencing history, devices and agents."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ def _answer(call: ToolCall) -> int:
 
 
 def _node(call: ToolCall, key: str) -> str:
-    """The name of the node that an option names, in any case or by its id, as the configuration spells it."""
+    """Return the configured name of the node that an option gives by id or case-insensitive name."""
     word = call.given.get(key)
     by_id = call.given.has("as-node-id")
     if word in ("", "*", "all"):
@@ -130,9 +130,9 @@ def _node(call: ToolCall, key: str) -> str:
 
 
 def _check_known(target: str) -> None:
-    """Whoever mistypes a name believes that services are recovered now. Raises Failure."""
+    """Raise Failure for an unknown node. After a typo, the user would wrongly assume that recovery is under way."""
     document = open_backend().parsed()
-    # One that was taken out of the configuration may still be waited for.
+    # The cluster may still be waiting to fence a node that was removed from the configuration.
     known = [element.get("uname", "") for element in document.root.iter("node", "node_state")]
     if target.lower() not in (name.lower() for name in known):
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{target}'{did_you_mean(target, sorted(set(known)))}")
@@ -238,7 +238,7 @@ def _validate(call: ToolCall, agent: str) -> int:
 
 
 def _clean_up(call: ToolCall) -> int:
-    """Forget what is over; what goes on stays."""
+    """Clear completed actions from the fencing history. Pending actions are kept."""
     target = _node(call, "history") if call.given.has("history") else ""
     target = "" if target in ("*", "all") else target
     if not call.given.has("quiet"):

@@ -1,4 +1,4 @@
-"""What a controller runs when `crm cluster health` asks its node to look around: a line of JSON for each sight."""
+"""The process that runs a node's local checks for `crm cluster health`. It prints one JSON line per result."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from host.health.surroundings import look_around
 from manage.backend import LiveBackend, own_name
 
 SECONDS_MAX = 20
-"""A disk that hangs must not keep the others' answers from being told."""
+"""The time limit, so that a hung disk does not delay the other results."""
 
 
 def main() -> None:
-    """Each line is written at once, so that it counts whatever comes after it."""
+    """Run the checks. Each result is flushed immediately, so that it survives a later timeout."""
     signal.alarm(SECONDS_MAX)
     backend = LiveBackend()
     for sight in look_around(backend.read, own_name(backend)):

@@ -1,4 +1,4 @@
-"""What the units `pacemaker` and `heartbeat` run as they end: `python -m crmsh.tools.unit_end UNIT`."""
+"""The stop hook of the systemd units `pacemaker` and `heartbeat`: `python -m crmsh.tools.unit_end UNIT`."""
 
 import os
 import sys
@@ -7,7 +7,7 @@ from host.placing import unit_ends
 
 
 def main(unit: str) -> None:
-    """Let the other one follow. What systemd refuses goes into the journal, and is no failure of this unit."""
+    """Propagate a unit's stop to the other unit. An error from systemd is logged but does not fail the unit."""
     if unit == unit_ends.PACEMAKER:
         refusal = unit_ends.pacemaker_ends()
     else:

@@ -1,4 +1,4 @@
-"""`python -m crmsh.tools.write_grammars DIRECTORY`: what other programs read the CIB by, for an installation."""
+"""Write the CIB schemas for other programs at installation: `python -m crmsh.tools.write_grammars DIRECTORY`."""
 
 from __future__ import annotations
 

@@ -1,10 +1,10 @@
-"""How commands start: by processes of the node that have loaded the tools, or each in one of its own.
+"""Start commands, either in a pre-forked worker that has the tools loaded or in a new process.
 
-- `launcher.c`: installed as each tool that asks the cluster, where it was built with a C compiler: asks such a process
-- `launcher.sh`: installed as all other commands; both start what runs alone by the script `pacekeeper`
-- `alone`: a command in a process of its own
-- `server`: what is loaded, and for whom
-- `pool`: processes that wait, each for one call
-- `call`: what a launcher hands over, and carrying it out as if the tool had been started by its caller
-- `likeness`: being like the caller, or finding out that this can't be
+- launcher.c: installed under the names of frequently used tools, if a C compiler is available. It calls a worker.
+- launcher.sh: installed under all other command names. Both launchers use the script `pacekeeper` for a new process.
+- `crmsh.warm.alone`: runs a command in its own process.
+- `crmsh.warm.server`: loads the tools and opens the socket.
+- `crmsh.warm.pool`: keeps workers ready, each for one call.
+- `crmsh.warm.call`: receives a launcher's call and runs it as if the caller had started the tool.
+- `crmsh.warm.likeness`: checks and adopts the caller's process attributes.
 """

@@ -1,4 +1,4 @@
-"""`python -m crmsh.warm`: see `server`."""
+"""`python -m crmsh.warm`: start the server of pre-forked tool workers."""
 
 from crmsh.warm.server import main
 

@@ -1,4 +1,4 @@
-"""Runs a command in a process of its own."""
+"""The `pacekeeper` command, which runs any other command in the current process."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from host.commands import COMMANDS, ON_THIS_MACHINE, TOOLS
 from ipc import exit_codes
 
 GARBAGE = 50_000
-"""So many objects more than before are made before cycles are looked for: most commands end sooner than that."""
+"""The garbage collection threshold. Most commands exit before they reach it."""
 
 
 def main() -> NoReturn:
-    """Run the command that the first argument names, with the other ones; the process ends with it."""
+    """Run the command named by the first argument, and exit with its status."""
     sys.argv = sys.argv[1:]
     known = COMMANDS | ON_THIS_MACHINE
     if not sys.argv or sys.argv[0] not in known:
@@ -31,10 +31,9 @@ def main() -> NoReturn:
 
 
 def be_known_as(name: str) -> None:
-    """Name this process after a command: so it is found by people, and by the controller, which notes who changed the
-    CIB."""
+    """Set the process name, which appears in `ps` and in the controller's record of who changed the CIB."""
     try:
         with open("/proc/self/comm", "wb", buffering=0) as known_as:
             known_as.write(name.encode())
-    except OSError:  # without /proc it goes by the interpreter's name
+    except OSError:  # without /proc, keep the interpreter's name
         pass

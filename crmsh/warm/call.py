@@ -1,7 +1,7 @@
-"""One call of a tool, from a launcher: taken over and carried out as if the tool had been started by its caller.
+"""Receive one tool call from a launcher, and run it as if the caller had started the tool.
 
-`launcher.c` is the other side and says what is sent. Signals come as bytes; where the launcher is gone, its connection
-ends. The kernel tells both by SIGIO, so that nothing has to look for them.
+launcher.c is the client and defines the protocol. It forwards signals as bytes, and its connection closes when it
+exits. SIGIO reports both events, so no polling is needed.
 """
 
 from __future__ import annotations
@@ -28,20 +28,20 @@ Main = Callable[[], int]
 GREETING = b"?"
 RESULT = struct.Struct("i")
 BY_YOURSELF = -1
-"""Instead of an exit code: nothing was done, the tool needs a process of its own."""
+"""The reply that tells the launcher to run the tool itself. The worker has done nothing."""
 PATIENCE_S = 2.0
-"""For a launcher to say what it wants."""
+"""How long to wait for a launcher's request."""
 _HEAD = struct.Struct("3I")
-"""Bytes of the texts, how many of them are arguments (the others are the environment), umask."""
+"""The request header: size of the strings, number of arguments (the rest is the environment), and umask."""
 _DESCRIPTORS = struct.Struct("4i")
-"""Standard input, output and errors, and the working directory."""
+"""The passed file descriptors: standard input, output and error, and the working directory."""
 _PIECE = 1 << 20
 _UNFLUSHED = 120
-"""Python's own exit code when it can't write what is left."""
+"""Python's exit code when the final flush fails."""
 
 
 class LaunchedCall:
-    """What a launcher hands over."""
+    """A launcher's request: arguments, environment, umask and file descriptors."""
 
     __slots__ = ("arguments", "descriptors", "environment", "mask")
 
@@ -54,9 +54,10 @@ class LaunchedCall:
 def carry_out(
     connection: socket.socket, tools: Mapping[str, Main], likeness: Likeness, taken: Callable[[], object]
 ) -> None:
-    """Carry out a call and end this process with it; `taken` is told first. Returns where nothing is to be done.
+    """Run one call and exit, after calling `taken` to mark this worker as busy.
 
-    Raises OSError when the launcher is gone.
+    Return instead if the call is declined without changing this process. Raise OSError if the launcher has
+    disconnected.
     """
     connection.settimeout(PATIENCE_S)
     connection.sendall(GREETING)
@@ -107,7 +108,7 @@ def _receive(connection: socket.socket) -> LaunchedCall:
 
 
 def _become(request: LaunchedCall, errors: str) -> None:
-    """Have what the launcher's process has."""
+    """Adopt the launcher's streams, working directory, umask, environment and arguments."""
     _put_in_place(request.descriptors[:3])
     os.fchdir(request.descriptors[3])
     for descriptor in request.descriptors:
@@ -125,7 +126,7 @@ def _become(request: LaunchedCall, errors: str) -> None:
 
 
 def let_go() -> None:
-    """Keep no stream and no directory: a caller may wait for the end of what it reads, or want to unmount it."""
+    """Release the standard streams and the working directory. The caller may wait for EOF or unmount the directory."""
     os.chdir("/")
     nowhere = os.open("/dev/null", os.O_RDWR | os.O_CLOEXEC)
     _put_in_place([nowhere] * 3)
@@ -133,15 +134,15 @@ def let_go() -> None:
 
 
 def _close_all_but(kept: int) -> None:
-    """Before the caller goes on; the end of this process may take a moment longer."""
+    """Close the tool's files before the caller continues, since this process may take a moment to exit."""
     for name in os.listdir("/proc/self/fd"):
         if int(name) > 2 and int(name) != kept:
-            with suppress(OSError):  # one was that of the list itself
+            with suppress(OSError):  # the descriptor used for the listing is already closed
                 os.close(int(name))
 
 
 def _run(tool: Main) -> int:
-    """The exit code that a process would have had. Raises NotAlike where another one has to do it."""
+    """Run a tool and return its exit code. Raise NotAlike if the tool needs its own process."""
     try:
         code = tool()
     except frame.OwnProcessNeeded:
@@ -169,7 +170,7 @@ def _put_in_place(descriptors: list[int] | tuple[int, ...]) -> None:
 
 
 def _error_handler(environment: dict[bytes, bytes]) -> str:
-    """What Python does about bytes that are no text (PEP 538, 540). Raises NotAlike where text is not UTF-8."""
+    """Return the encoding error handler for the caller's locale (PEP 538, 540). Raise NotAlike unless it is UTF-8."""
     locale = next((value for name in (b"LC_ALL", b"LC_CTYPE", b"LANG") if (value := environment.get(name))), b"C")
     if locale in (b"C", b"POSIX"):
         return "surrogateescape"
@@ -179,10 +180,10 @@ def _error_handler(environment: dict[bytes, bytes]) -> str:
 
 
 class CallerInput(io.FileIO):
-    """Standard input. What never ends is read piece by piece, since between the pieces alone a signal is heard."""
+    """Standard input that is read in chunks, so that signals are handled even if the input never ends."""
 
     def readall(self) -> bytes:
-        """All that is left."""
+        """Read until the end of the input."""
         pieces = []
         while piece := self.read(_PIECE):
             pieces.append(piece)
@@ -197,18 +198,18 @@ _watched: socket.socket | None = None
 
 
 def _watch(connection: socket.socket | None) -> None:
-    """Have the kernel tell what the launcher says, until None is watched."""
+    """Enable SIGIO for data from the launcher. None stops the forwarding of signals."""
     global _watched
     _watched = connection
     if connection is not None:
         signal.signal(signal.SIGIO, _heard)
         fcntl.fcntl(connection.fileno(), fcntl.F_SETOWN, os.getpid())
         fcntl.fcntl(connection.fileno(), fcntl.F_SETFL, os.O_ASYNC)
-        _heard()  # what it said before
+        _heard()  # handle signals that arrived earlier
 
 
 def _heard(*_signal: object) -> None:
-    """Pass on to this process, and to what the tool has started, the signals that the launcher got."""
+    """Forward the launcher's signals to this process and its children."""
     if _watched is None:
         return
     try:

@@ -1,5 +1,4 @@
-"""Whether a process of the node sees and may do what a caller does, and taking over what can be taken over: limits,
-priority, processors, groups."""
+"""Check that a worker has a caller's privileges and namespaces, and adopt its limits, priority, CPUs and groups."""
 
 from __future__ import annotations
 
@@ -9,22 +8,23 @@ import socket
 import struct
 
 _NAMESPACES = ("ns/mnt", "ns/net", "ns/uts", "ns/user", "root")
-"""Links in /proc/PID: what a process sees under the same names only if these are the same."""
+"""The links in /proc/PID that must match for names and paths to mean the same in both processes."""
 _RIGHTS = (b"Uid:", b"Cap", b"NoNewPrivs:", b"Seccomp")
-"""Beginnings of lines of /proc/PID/status: which user a process is in every sense, and what it may do, or get to do,
-besides what a user may. The launcher itself looks at its securebits, which no file shows."""
+"""Prefixes of the lines in /proc/PID/status that describe user ids and privileges. /proc does not show securebits, so
+the launcher checks those itself.
+"""
 _LIMITS = [getattr(resource, name) for name in sorted(dir(resource)) if name.startswith("RLIMIT_")]
 _CREDENTIALS = struct.Struct("3i")
 _FILES_MIN = 64
-"""So many open files a caller must allow: the processes here have more open than one that has just been started."""
+"""The lowest open-file limit that a worker can adopt. It has more files open than a new process."""
 
 
 class NotAlike(Exception):
-    """The caller is to run the tool itself."""
+    """Raised when a worker cannot act for the caller, which must then run the tool itself."""
 
 
 class Likeness:
-    """What the processes that carry out calls have in common, looked up once before they are forked."""
+    """The workers' own process attributes, read once before forking and compared with each caller's."""
 
     def __init__(self) -> None:
         self._view = _view(os.getpid())
@@ -36,9 +36,9 @@ class Likeness:
         self._processors = os.sched_getaffinity(0)
 
     def caller(self, connection: socket.socket) -> int:
-        """The process at the other end, if it is the same user, with the same rights, files, network and host name.
+        """Return the peer's PID.
 
-        Raises NotAlike.
+        Raise NotAlike unless it has the same user, privileges, namespaces and security label.
         """
         data = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
         pid, user, _ = _CREDENTIALS.unpack(data)
@@ -52,7 +52,7 @@ class Likeness:
         return int(pid)
 
     def take_over(self, pid: int) -> None:
-        """Become like the caller in all that a new process would inherit. Raises NotAlike where that is not allowed."""
+        """Adopt the attributes that a child of the caller would inherit. Raise NotAlike if that is not permitted."""
         try:
             self._take_over(pid)
         except (OSError, ValueError):
@@ -82,7 +82,7 @@ class Likeness:
 
 
 def _set_limit(which: int, wanted: tuple[int, int], own: tuple[int, int]) -> None:
-    """Set the limit in force. How far it could be raised is less where only root could say otherwise."""
+    """Set a resource limit. Keep the current hard limit if this process may not raise it."""
     try:
         resource.setrlimit(which, wanted)
     except ValueError:
@@ -94,7 +94,7 @@ def _view(pid: int) -> list[str]:
 
 
 def _label(pid: int) -> bytes:
-    """What SELinux or AppArmor lets a process do goes by this; empty where there is neither."""
+    """Return a process's SELinux or AppArmor label, or empty bytes if there is none."""
     try:
         file = os.open(f"/proc/{pid}/attr/current", os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:
@@ -108,7 +108,7 @@ def _label(pid: int) -> bytes:
 
 
 def _status(pid: int) -> tuple[list[bytes], tuple[int, list[int]]]:
-    """The rights of a process, as the kernel shows them, and its groups: the effective one, and the others."""
+    """Return the privilege lines of /proc/PID/status, and the effective and supplementary groups."""
     file = os.open(f"/proc/{pid}/status", os.O_RDONLY | os.O_CLOEXEC)
     try:
         lines = os.read(file, 16_384).splitlines()

@@ -1,5 +1,4 @@
-"""Processes that have loaded the tools and wait, each for one call, with which it ends: nothing that a call leaves
-behind can reach another. They are forked ahead of need, so that no caller waits for that."""
+"""A pool of pre-forked workers. Each worker exits after one call, so no state leaks between calls."""
 
 from __future__ import annotations
 
@@ -14,14 +13,13 @@ from typing import NoReturn
 from crmsh.warm.call import let_go
 
 CarryOut = Callable[[socket.socket, Callable[[], object]], None]
-"""Takes a connection and what is to be called as soon as there is a call: with that the process ends. Returns where
-there was none."""
+"""Handles a connection. If it accepts the call, it invokes the callback and never returns."""
 
 _PID = struct.Struct("i")
 
 
 def keep(listener: socket.socket, carry_out: CarryOut, ready: int, end: int) -> None:
-    """Have so many that wait, whatever the others do, until the descriptor `end` can be read."""
+    """Keep `ready` idle workers until the descriptor `end` becomes readable."""
     taken, taker = os.pipe()
     end_of_all, lifeline = os.pipe()
     waiting: set[int] = set()
@@ -34,7 +32,7 @@ def keep(listener: socket.socket, carry_out: CarryOut, ready: int, end: int) -> 
         while len(waiting) < ready:
             pid = os.fork()
             if pid == 0:
-                os.close(lifeline)  # it stays open in this process alone, so that its end is felt
+                os.close(lifeline)  # only the parent keeps this open, so workers see EOF when it exits
                 _wait(listener, carry_out, end_of_all, taker)
             waiting.add(pid)
             pidfd = os.pidfd_open(pid)
@@ -54,7 +52,7 @@ def keep(listener: socket.socket, carry_out: CarryOut, ready: int, end: int) -> 
 
 
 def _wait(listener: socket.socket, carry_out: CarryOut, end: int, taker: int) -> NoReturn:
-    """In a forked process: wait for a call."""
+    """Wait for a call in a forked worker, and exit afterwards."""
     try:
         os.setsid()
         let_go()
@@ -69,10 +67,10 @@ def _wait(listener: socket.socket, carry_out: CarryOut, end: int, taker: int) ->
             try:
                 connection, _ = listener.accept()
             except BlockingIOError:
-                continue  # another one was faster
+                continue  # another worker accepted the connection
             carry_out(connection, lambda: os.write(taker, own))
             connection.close()
     except (KeyboardInterrupt, OSError):
-        pass  # the launcher is gone, or about to go
+        pass  # the launcher has exited or is exiting
     finally:
-        os._exit(0)  # whatever happened: nothing of the first process's may be done here
+        os._exit(0)  # never run the parent's cleanup code

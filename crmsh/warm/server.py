@@ -1,6 +1,6 @@
-"""Loads the tools and keeps processes that wait for launchers (`pool`); run by the node's controller.
+"""The tool server, started by the controller. It loads the tools and keeps a pool of workers.
 
-The socket is for the user of this process alone: a tool runs with the rights of its caller, which are the same.
+Only the server's own user can connect, so a tool never runs with more privileges than its caller.
 """
 
 from __future__ import annotations
@@ -25,17 +25,17 @@ MODULES = (
     "cib.patches.diff", "crmd.client", "manage.status.locating", "manage.status.text",
     "manage.status.xml_output",
 )  # fmt: skip
-"""What the tools load when they need it."""
+"""Modules that the tools import lazily, preloaded here."""
 READY = 4
-"""So many processes wait."""
+"""The number of idle workers."""
 CALLERS_MAX = 128
-"""So many may wait for a process."""
+"""The listen backlog."""
 GARBAGE = 50_000
-"""So many objects more than before are made before cycles are looked for."""
+"""The garbage collection threshold."""
 
 
 def _stamp() -> tuple[int, int]:
-    """Another one once the package has been installed anew: then what is in memory is out of date."""
+    """Return a value that changes when the package is reinstalled, which makes the loaded code obsolete."""
     try:
         found = os.stat(__file__)
     except OSError:
@@ -47,7 +47,7 @@ INSTALLED = _stamp()
 
 
 def main() -> None:
-    """Have processes wait for calls of the tools until standard input ends."""
+    """Serve tool calls until standard input is closed."""
     become_ordinary()
     os.chdir("/")
     os.umask(0o077)
@@ -78,6 +78,6 @@ def main() -> None:
 
 
 def load(tools: dict[str, str]) -> dict[str, Main]:
-    """The main function of each tool."""
+    """Import the tools and return their main functions by name."""
     places = {name: place.split(":") for name, place in tools.items()}
     return {name: getattr(importlib.import_module(module), main) for name, (module, main) in places.items()}
