@@ -22,28 +22,28 @@ TOOL = Tool(
     "crm_ticket",
     "show and change the tickets of this site",
     (
-        Option("info", ("-l", "--info"), "which tickets there are, and whether they are granted", section=_Q),
-        Option("details", ("-L", "--details"), "the same with all attributes", section=_Q),
-        Option("raw", ("-w", "--raw"), "their ids", section=_Q),
-        Option("query-xml", ("-q", "--query-xml"), "their state as XML", section=_Q),
-        Option("constraints", ("-c", "--constraints"), "the constraints that need them", section=_Q),
+        Option("info", ("-l", "--info"), "list the tickets and whether they are granted", section=_Q),
+        Option("details", ("-L", "--details"), "list the tickets with all their attributes", section=_Q),
+        Option("raw", ("-w", "--raw"), "list the ticket ids", section=_Q),
+        Option("query-xml", ("-q", "--query-xml"), "print the ticket state as XML", section=_Q),
+        Option("constraints", ("-c", "--constraints"), "print the constraints that depend on tickets", section=_Q),
         Option("grant", ("-g", "--grant"), "grant a ticket to this site", section=_C),
-        Option("revoke", ("-r", "--revoke"), "revoke it", section=_C),
-        Option("standby", ("-s", "--standby"), "give up what depends on it, without its loss-policy", section=_C),
-        Option("activate", ("-a", "--activate"), "take that back", section=_C),
+        Option("revoke", ("-r", "--revoke"), "revoke a ticket from this site", section=_C),
+        Option("standby", ("-s", "--standby"), "stop or demote a ticket's resources without applying the loss-policy", section=_C),
+        Option("activate", ("-a", "--activate"), "take a ticket out of standby", section=_C),
         Option("get-attr", ("-G", "--get-attr"), "print an attribute", REQUIRED, "NAME", section=_A),
         Option("set-attr", ("-S", "--set-attr"), "set an attribute to the value of -v", REQUIRED, "NAME", section=_A),
         Option("delete-attr", ("-D", "--delete-attr"), "delete an attribute", REQUIRED, "NAME", section=_A),
-        Option("cleanup", ("-C", "--cleanup"), "delete all that this site knows of a ticket", section=_A),
+        Option("cleanup", ("-C", "--cleanup"), "delete all state of a ticket at this site", section=_A),
         Option("attr-value", ("-v", "--attr-value"), "the value for -S", REQUIRED, "VALUE", section=_O),
-        Option("default", ("-d", "--default"), "what -G prints where there is no such attribute", REQUIRED, "VALUE",
+        Option("default", ("-d", "--default"), "with -G: print VALUE if the attribute is not set", REQUIRED, "VALUE",
                section=_O),
-        Option("force", ("-f", "--force"), "grant and revoke although nobody has checked the other sites", section=_O),
+        Option("force", ("-f", "--force"), "confirm a grant or revoke; other sites are not checked", section=_O),
         Option("ticket", ("-t", "--ticket"), "the ticket", REQUIRED, "ID", section=_O),
-        Option("xml-file", ("-x", "--xml-file"), "look at the CIB in FILE", REQUIRED, "FILE"),
-        Option("set-name", ("-n", "--set-name"), "accepted: a ticket has no set", REQUIRED, "ID"),
-        Option("nvpair", ("-i", "--nvpair"), "accepted: a ticket has no pairs", REQUIRED, "ID"),
-        Option("quiet", ("-Q", "--quiet"), "accepted: -G prints nothing but the value"),
+        Option("xml-file", ("-x", "--xml-file"), "read the CIB from FILE", REQUIRED, "FILE"),
+        Option("set-name", ("-n", "--set-name"), "ignored: tickets have no attribute sets", REQUIRED, "ID"),
+        Option("nvpair", ("-i", "--nvpair"), "ignored: tickets have no nvpairs", REQUIRED, "ID"),
+        Option("quiet", ("-Q", "--quiet"), "ignored: -G always prints only the value"),
     ),
     words=True,
 )  # fmt: skip
@@ -79,7 +79,7 @@ def _read(backend: Backend, given: Parsed) -> Element:
     try:
         return parse_xml(data)
     except MalformedXml as error:
-        raise Failure(exit_codes.CONFIG, f"the CIB is no XML: {error}") from None
+        raise Failure(exit_codes.CONFIG, f"the CIB is not well-formed XML: {error}") from None
 
 
 # queries

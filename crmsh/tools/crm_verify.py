@@ -28,7 +28,7 @@ TOOL = Tool(
         Option("xml-file", ("-x", "--xml-file"), "check FILE", REQUIRED, "FILE"),
         Option("xml-text", ("-X", "--xml-text"), "check TEXT", REQUIRED, "TEXT"),
         Option("xml-pipe", ("-p", "--xml-pipe"), "check standard input"),
-        Option("save-xml", ("-S", "--save-xml"), "write what was checked to FILE", REQUIRED, "FILE"),
+        Option("save-xml", ("-S", "--save-xml"), "save the checked CIB to FILE", REQUIRED, "FILE"),
         Option("verbose", ("-V", "--verbose"), "print warnings too"),
         Option("quiet", ("-q", "--quiet"), "print nothing"),
     ),

@@ -14,7 +14,7 @@ from manage.status.reader import read_status
 
 TOOL = Tool(
     "crmadmin",
-    "the DC, the state of controllers, the nodes",
+    "show the DC, controller states and nodes",
     (
         Option("dc-lookup", ("-D", "--dc-lookup", "--dc_lookup"), "print the name of the DC"),
         Option("status", ("-S", "--status"), "print the state of a node's controller", REQUIRED, "NODE"),
@@ -22,12 +22,12 @@ TOOL = Tool(
         Option("nodes", ("-N", "--nodes"), "print the nodes (types: cluster, guest, remote)", OPTIONAL, "TYPES"),
         Option("pacemakerd", ("-P", "--pacemakerd"), "print whether the daemons run"),
         Option("bash-export", ("-B", "--bash-export"), "print nodes as shell assignments"),
-        Option("timeout", ("-t", "--timeout"), "how long to wait for an answer (a bare number: ms)", REQUIRED, "TIME"),
+        Option("timeout", ("-t", "--timeout"), "how long to wait for a reply (default unit: ms)", REQUIRED, "TIME"),
         Option("ipc-name", ("-i", "--ipc-name"), "", REQUIRED, "NAME"),
-        Option("quiet", ("-q", "--quiet"), "print the essentials only"),
+        Option("quiet", ("-q", "--quiet"), "print minimal output"),
     ),
     words=True,
-    refused={"ipc-name": "connections to the controller have no names; leave it out"},
+    refused={"ipc-name": "connections to the controller have no names; omit this option"},
 )
 
 

@@ -42,7 +42,7 @@ def main_fenced(argv: list[str] | None = None) -> int:
 
 
 def _run(name: str, settings: Sequence[Setting], argv: list[str] | None) -> int:
-    tool = Tool(name, "the options that Pacemaker's daemon of this name describes", (), usage="metadata|version",
+    tool = Tool(name, "print option metadata for crmsh and pcs, like Pacemaker's daemon", (), usage="metadata|version",
                 formats=("text",), words=True)  # fmt: skip
 
     def answer(call: ToolCall) -> int:
@@ -50,7 +50,7 @@ def _run(name: str, settings: Sequence[Setting], argv: list[str] | None) -> int:
             call.write(f"CRM Version: {VERSION_LINE.removeprefix('Pacemaker ')}")  # crmsh reads the third word
             return exit_codes.OK
         if call.given.words != ["metadata"]:
-            raise UsageError("it answers to 'metadata' and 'version': 'heartbeat start' starts a node of Pacekeeper")
+            raise UsageError("only 'metadata' and 'version' are supported; to start this node, run 'heartbeat start'")
         call.write('<?xml version="1.0"?>\n' + "\n".join(described(name, settings).lines()) + "\n")
         return exit_codes.OK
 
@@ -61,7 +61,7 @@ def described(name: str, settings: Sequence[Setting]) -> XmlTag:
     """Return settings in the format of OCF agent metadata."""
     agent = XmlTag("resource-agent", name=name, version=VERSION)
     agent.add("version", "1.1")
-    agent.add("longdesc", f"Options that {name} knows", lang="en")
+    agent.add("longdesc", f"Options supported by {name}", lang="en")
     agent.add("shortdesc", f"Options of {name}", lang="en")
     parameters = agent.add("parameters")
     for setting in settings:

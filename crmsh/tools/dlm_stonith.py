@@ -30,15 +30,21 @@ from manage.status.reader import read_status
 
 TOOL = Tool(
     "dlm_stonith",
-    "fencing for the lock manager DLM",
+    "fence a node on behalf of the distributed lock manager (DLM)",
     (
-        Option("node", ("-n", "--node"), "Corosync's id of the node that has failed", REQUIRED, "ID"),
-        Option("fail_time", ("-t", "--fail-time"), "when it failed, in seconds since 1970; else now", REQUIRED, "TIME"),
+        Option("node", ("-n", "--node"), "Corosync id of the failed node", REQUIRED, "ID"),
+        Option(
+            "fail_time",
+            ("-t", "--fail-time"),
+            "time of the failure in seconds since 1970 (default: now)",
+            REQUIRED,
+            "TIME",
+        ),
     ),
     formats=("text",),
     notes="""
-Without options it reads the lines node=ID and fail_time=TIME, as dlm_controld gives them. It ends with 0 when the node
-was fenced since then, or a person has confirmed that it is down. Otherwise it has the node fenced, and waits for that.
+Without options, the tool reads node=ID and fail_time=TIME from standard input, as dlm_controld provides them. It exits
+with status 0 if the node was fenced or confirmed down after that time. Otherwise it requests fencing and waits for it.
 """,
 )
 NOTICED_S = 5.0
@@ -58,7 +64,7 @@ def main(argv: list[str] | None = None) -> int:
 def _answer(call: ToolCall) -> int:
     given = {key: call.given.get(key) for key in ("node", "fail_time") if call.given.has(key)} or _read_input()
     if "node" not in given:
-        raise UsageError("no node is named: expected -n ID, or node=ID on standard input")
+        raise UsageError("no node was given: expected -n ID, or node=ID on standard input")
     node = _number(given["node"], "the node's id")
     failed_at = _number(given["fail_time"], "the time of the failure") if "fail_time" in given else int(time.time()) + 1
     try:
@@ -86,7 +92,7 @@ def _name_of(node: int) -> str:
     """Return a node's name from Corosync's node list. The ids in the CIB may predate the switch to Corosync."""
     status = ask_heartbeat(exit_codes.INSUFFICIENT_PRIVILEGES)
     if status is None or status.engine != "corosync":
-        raise Failure(exit_codes.NOT_CONFIGURED, "this node does not run on Corosync: see 'engine' in ha.cf")
+        raise Failure(exit_codes.NOT_CONFIGURED, "this node does not use the Corosync stack: see 'engine' in ha.cf")
     for name, number in status.node_ids:
         if number == node:
             return name

@@ -20,7 +20,12 @@ def main() -> int:
         leave_for_good(NodeDirectories.from_environment())
     except (Failure, OSError) as error:
         details = error.details if isinstance(error, Failure) else ()
-        sys.stderr.write("".join(f"{line}\n" for line in (f"this node could not leave for good: {error}", *details)))
+        sys.stderr.write(
+            "".join(
+                f"{line}\n"
+                for line in (f"this node could not complete its removal from the cluster: {error}", *details)
+            )
+        )
         return 1
     return 0
 

@@ -20,7 +20,7 @@ def main() -> int:
         members = LiveBackend().client().state().members
         return exit_codes.OK if fetch(NodeDirectories.from_environment().config, members) else exit_codes.NO_SUCH
     except (Failure, OSError) as error:
-        sys.stderr.write(f"the certificates for remote nodes were not taken: {error}\n")
+        sys.stderr.write(f"could not fetch the certificates for remote nodes: {error}\n")
         return exit_codes.ERROR
 
 

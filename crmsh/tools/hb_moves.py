@@ -23,12 +23,13 @@ Move = Callable[[WorkingCopy, Share, str], list[str]]
 SHARES: dict[str, Share] = {"all": "all", "local": "local", "foreign": "foreign", "failback": "foreign"}
 _USAGE = "[all|foreign|local|failback]"
 _NOTES = """
-  all                   everything; so too where nothing is given
-  local                 what prefers the node that it leaves
-  foreign, failback     what prefers another node than the one that it leaves
+Resources to move:
+  all                   all resources (default)
+  local                 resources that are running on their preferred node
+  foreign, failback     resources that prefer a different node
 
-It does not wait until the resources have moved: 'crm_mon' shows them. They come back when their new node dies;
-'crm resource clear NAME' lets the cluster choose again.
+The command does not wait for the move: use 'crm_mon' to follow it. The resources fail back if their new node fails.
+To remove the resulting constraint, run 'crm resource clear NAME'.
 """
 
 
@@ -36,8 +37,8 @@ def _tool(name: str, summary: str) -> Tool:
     return Tool(name, summary, (), usage=_USAGE, formats=("text",), words=True, notes=_NOTES)
 
 
-STANDBY = _tool("hb_standby", "let another node run this one's resources")
-TAKEOVER = _tool("hb_takeover", "let this node run the others' resources")
+STANDBY = _tool("hb_standby", "move this node's resources to another node")
+TAKEOVER = _tool("hb_takeover", "move other nodes' resources to this node")
 
 
 def main_standby(argv: list[str] | None = None) -> int:
@@ -59,7 +60,7 @@ def share_held() -> str:
 def _move(call: ToolCall, change: Move, *, is_told: bool) -> int:
     words = call.given.words or ["all"]
     if len(words) > 1 or words[0] not in SHARES:
-        raise Failure(exit_codes.ERROR, f"wrong resources ({' '.join(words)}): expected {_USAGE}")
+        raise Failure(exit_codes.ERROR, f"invalid argument '{' '.join(words)}': expected {_USAGE}")
     backend = open_backend()
     here = own_name(backend)
     edit(backend, lambda copy: change(copy, SHARES[words[0]], here))

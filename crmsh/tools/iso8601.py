@@ -29,19 +29,19 @@ from pengine.local_zone import zone_here
 _C, _M = "Commands", "Output modifiers"
 TOOL = Tool(
     "iso8601",
-    "read dates, durations and periods, and show them in another form",
+    "parse and convert ISO 8601 dates, durations and periods",
     (
-        Option("now", ("-n", "--now"), "the present", section=_C),
+        Option("now", ("-n", "--now"), "the current date and time", section=_C),
         Option("date", ("-d", "--date"), "a date and time, such as 2026-03-01 12:00 +01:00 or 2026-060", REQUIRED,
                "DATE", section=_C),
         Option("period", ("-p", "--period"), "a period, such as 2026-060/P1M", REQUIRED, "PERIOD", section=_C),
-        Option("duration", ("-D", "--duration"), "a duration, such as P1M; with a date also where it ends", REQUIRED,
+        Option("duration", ("-D", "--duration"), "a duration, such as P1M; with a date, also print the end time", REQUIRED,
                "DURATION", section=_C),
         Option("expected", ("-E", "--expected"), "fail unless the date, or the duration's end, is TEXT", REQUIRED,
                "TEXT", section=_C),
         Option("seconds", ("-s", "--seconds"), "as seconds since 0001-01-01", section=_M),
         Option("epoch", ("-S", "--epoch"), "as seconds since 1970-01-01", section=_M),
-        Option("local", ("-L", "--local"), "with the offset in which it was given, not in UTC", section=_M),
+        Option("local", ("-L", "--local"), "in the original time zone instead of UTC", section=_M),
         Option("ordinal", ("-O", "--ordinal"), "with the day of the year", section=_M),
         Option("week", ("-W", "--week"), "with week and day of the week", section=_M),
     ),

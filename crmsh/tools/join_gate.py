@@ -26,7 +26,9 @@ def main(arguments: list[str]) -> int:
         sys.stderr.write(f"{error.text}\n")
         return error.rc
     except OSError as error:
-        sys.stderr.write(f"{in_words(error)}{': it takes root' if isinstance(error, PermissionError) else ''}\n")
+        sys.stderr.write(
+            f"{in_words(error)}{': root privileges are required' if isinstance(error, PermissionError) else ''}\n"
+        )
         return exit_codes.ERROR
     return 0
 

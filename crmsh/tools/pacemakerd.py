@@ -13,9 +13,9 @@ from manage.ground.options import FEATURES, REQUIRED, VERSION_LINE, Option, Usag
 
 TOOL = Tool(
     "pacemakerd",
-    "version and features, as Pacemaker's daemon tells them; stopping this node",
+    "print Pacemaker-compatible version information, or stop this node",
     (
-        Option("features", ("-F", "--features"), "print the feature set and what the cluster can do"),
+        Option("features", ("-F", "--features"), "print the feature set and the supported features"),
         Option("shutdown", ("-S", "--shutdown"), "stop this node, as 'heartbeat stop' does"),
         Option("foreground", ("-f", "--foreground"), ""),
         Option("standby", ("-s", "--standby"), ""),
@@ -23,8 +23,8 @@ TOOL = Tool(
     ),
     formats=("text",),
     refused={
-        "foreground": "'heartbeat start' starts this node",
-        "standby": "'crm node standby' before 'heartbeat start' does it",
+        "foreground": "run 'heartbeat start' to start this node",
+        "standby": "run 'crm node standby' before 'heartbeat start' instead",
     },
 )
 
@@ -42,7 +42,7 @@ def _answer(call: ToolCall) -> int:
         open_backend().client()  # fail if the cluster is not running or a CIB file is selected
         service.stop()
     else:
-        raise UsageError("it starts nothing: 'heartbeat start' starts this node")
+        raise UsageError("this command does not start the cluster: run 'heartbeat start'")
     return exit_codes.OK
 
 

@@ -17,32 +17,33 @@ from ipc.directories import NodeDirectories
 
 INSTALL = Tool(
     "pacekeeper install",
-    "put in place what pip does not: unit, log rotation, accounts, directories, names of the tools",
+    "install the systemd units, log rotation, accounts, directories and command names",
     (),
     formats=("text",),
     notes="""
-Starts and enables nothing. Names that other packages have stay theirs until 'pacekeeper place'.
+Run this after installing with pip. It does not start or enable any service. Commands that belong to other packages
+are not replaced until you run 'pacekeeper place'.
 """,
 )
 UNINSTALL = Tool(
     "pacekeeper uninstall",
-    "stop the node, and undo 'pacekeeper install'; configuration, state, logs and accounts stay",
+    "stop the node and undo 'pacekeeper install', keeping configuration, state, logs and accounts",
     (),
     formats=("text",),
 )
 PLACE = Tool(
     "pacekeeper place",
-    "let crm, crm_mon, cibadmin and the others stand for Pacekeeper's tools on this machine",
+    "make crm, crm_mon, cibadmin and the other commands run Pacekeeper's tools",
     (),
     formats=("text",),
     notes="""
-Programs of other packages are put aside as NAME.distrib and go on being kept up to date there. While it is so,
-systemd's unit 'pacemaker' is this node. 'pacekeeper take-back' undoes it.
+Other packages' programs are renamed to NAME.distrib, where they continue to receive updates. The systemd unit
+'pacemaker' then controls this node. To undo this, run 'pacekeeper take-back'.
 """,
 )
 TAKE_BACK = Tool(
     "pacekeeper take-back",
-    "give names that other packages have as well back to these",
+    "undo 'pacekeeper place' and restore the other packages' commands",
     (),
     formats=("text",),
 )
@@ -60,12 +61,12 @@ def main_uninstall(argv: list[str] | None = None) -> int:
 
 def main_place(argv: list[str] | None = None) -> int:
     """Run `pacekeeper place`."""
-    return run(PLACE, argv, lambda call: _tell(call, machine.claim, "is put aside"))
+    return run(PLACE, argv, lambda call: _tell(call, machine.claim, "file was moved aside"))
 
 
 def main_take_back(argv: list[str] | None = None) -> int:
     """Run `pacekeeper take-back`."""
-    return run(TAKE_BACK, argv, lambda call: _tell(call, machine.release, "is back in its place"))
+    return run(TAKE_BACK, argv, lambda call: _tell(call, machine.release, "file was restored"))
 
 
 def _install(call: ToolCall) -> int:

@@ -76,7 +76,7 @@ class NodePart:
 
     def _log(self, path: Path, name: str) -> None:
         if not path.is_file():
-            self.problems.append(f"there is no log {path}: name it with -l")
+            self.problems.append(f"there is no log {path}: specify the log file with -l")
             return
         self._lines(name, lambda: lines_between(path, self._request.since, self._request.until, zone_here()))
 
@@ -86,7 +86,7 @@ class NodePart:
                 for _, line in lines():
                     file.write(f"{self._masking.text(line)}\n")
         except PermissionError as error:
-            self.problems.append(f"{error.filename} can't be read by this user")
+            self.problems.append(f"{error.filename} cannot be read by this user")
 
     def _inputs(self) -> None:
         kept = self._directories.state / INPUTS
@@ -97,14 +97,14 @@ class NodePart:
                 target.write_bytes(packed(self._masking.document(each.read()), target.name))
                 os.utime(target, (each.at, max(each.at, int(each.path.stat().st_mtime))))
         except (PermissionError, ValueError) as error:
-            self.problems.append(f"not all inputs of the policy engine could be read: {error}")
+            self.problems.append(f"not all scheduler inputs could be read: {error}")
 
     def _incidents(self) -> None:
         since = self._request.since * 1000
         try:
             account = IncidentFiles(self._directories.state / DIRECTORY).account(since)
         except PermissionError as error:
-            self.problems.append(f"{error.filename} can't be read by this user")
+            self.problems.append(f"{error.filename} cannot be read by this user")
             return
         account.since = account.since and max(account.since, since)
         for step in (step for incident in account.incidents for step in incident.steps):
@@ -117,7 +117,7 @@ class NodePart:
         try:
             data = backend.read()
         except BackendError as error:
-            self.problems.append(f"the configuration is that on the disk, the status is missing: {error.text}")
+            self.problems.append(f"the status is missing, and the configuration was read from disk: {error.text}")
             try:
                 data = (self._directories.cib / "cib.xml").read_bytes()
             except OSError as missing:
@@ -162,7 +162,7 @@ class NodePart:
                 try:
                     self._write(name, masked(path.read_text(encoding="utf-8", errors="replace")))
                 except PermissionError:
-                    self.problems.append(f"{path} can't be read by this user")
+                    self.problems.append(f"{path} cannot be read by this user")
 
     def _corosync(self) -> None:
         """Collect corosync.conf, Corosync's link and quorum status, and its log. Its key is never included."""
@@ -188,7 +188,7 @@ class NodePart:
                 lines = journal.stdout
                 self._lines("messages.txt", lambda: ((0.0, line.rstrip("\n")) for line in lines))
         except OSError:
-            self.problems.append("the system's log can't be read: neither a file nor journalctl")
+            self.problems.append("cannot read the system log: there is no readable log file and no journalctl")
 
 
 def _versions() -> str:

@@ -78,7 +78,10 @@ def _refuse_active(data: bytes, name: str, action: str) -> None:
         raise Failure(
             exit_codes.UNSAFE,
             f"It is not safe to {action} {name} here: the cluster has it running on {', '.join(elsewhere)}",
-            ("Stop it there first ('crm resource stop'), or add --force if you know better",),
+            (
+                f"Stop it first with 'crm resource stop {name}'. --force skips this check, at the risk of "
+                "data corruption",
+            ),
         )
 
 

@@ -38,12 +38,12 @@ def fail(call: ToolCall, backend: Backend) -> int:
         raise UsageError(f"--fail needs the node with -N: {name} runs on {', '.join(running) or 'none'}")
     node = node or running[0]
     if node not in running:
-        raise Failure(exit_codes.NOT_RUNNING, f"{name} does not run on {node}: nothing can fail there")
+        raise Failure(exit_codes.NOT_RUNNING, f"{name} does not run on {node}, so it cannot be marked as failed there")
     document = Document.from_bytes(data, "the CIB")
     node_id = next(state.get("id", "") for state in document.root.iter("node_state") if state.get("uname") == node)
     agent = recorded_agent(document, node_id, name)
     if agent is None:
-        raise Failure(exit_codes.NO_SUCH, f"'{name}' is no primitive: name one that it holds")
+        raise Failure(exit_codes.NO_SUCH, f"'{name}' is not a primitive: specify one of its members")
     now = int(time.time())
     last = max(entry.call_id for entry in resource_history(document, node_id, name))
     counter = fail_count_name(name, _OPERATION, 0)
@@ -57,7 +57,7 @@ def fail(call: ToolCall, backend: Backend) -> int:
         set_transient_attribute(node_id, counter, str(int(count) + 1 if is_number(count) else count)),
         set_transient_attribute(node_id, last_failure_name(name, _OPERATION, 0), str(now)),
     ))  # fmt: skip
-    call.inform(f"{name} on {node} counts as failed\n")
+    call.inform(f"{name} was marked as failed on {node}\n")
     return exit_codes.OK
 
 

@@ -33,7 +33,9 @@ def _role(call: ToolCall, copy: WorkingCopy, name: str) -> str:
     nesting = Nesting.of(copy.root)
     whole = nesting[nesting.outermost(name)] if name in nesting else None
     if whole is not None and whole.tag in ("primitive", "group"):
-        raise ActionError(exit_codes.INVALID_PARAMETER, f"--promoted: '{name}' is in no clone, and is never promoted")
+        raise ActionError(
+            exit_codes.INVALID_PARAMETER, f"--promoted: '{name}' is not part of a clone, so it is never promoted"
+        )
     return "Promoted"
 
 

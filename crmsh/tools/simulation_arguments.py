@@ -24,49 +24,47 @@ from pengine.simulation.carry_out import OperationFailure
 _O, _E, _A, _S = "Operations", "Synthetic cluster events", "Artifacts", "Data source"
 _NOTES = """
 Operation specification:
-  An OPSPEC is RESOURCE_TASK_INTERVAL@NODE=RC, the interval in milliseconds, RC the OCF result of the agent:
-  memcached_monitor_20000@alpha=7 is a recurring monitor that finds memcached stopped on alpha.
+  OPSPEC is RESOURCE_TASK_INTERVAL@NODE=RC, where INTERVAL is in milliseconds and RC is the agent's OCF exit code.
+  For example, memcached_monitor_20000@alpha=7 is a recurring monitor that finds memcached stopped on alpha.
 
 Examples:
-  What would follow if that monitor found memcached stopped, and if then its stop failed:
+    # Simulate that monitor result, followed by a failed stop.
     crm_simulate -LS --op-inject memcached_monitor_20000@alpha=7 --op-fail memcached_stop_0@alpha=1 \\
         --save-output /tmp/after.xml
-  And what would follow from that:
+    # Simulate the cluster's response to the failed stop.
     crm_simulate -S --xml-file /tmp/after.xml
 """
 TOOL = Tool(
     "crm_simulate",
-    "what the cluster would do in a situation, without doing it",
+    "simulate the cluster's response to events, without changing anything",
     (
-        Option("run", ("-R", "--run"), "process the document and show what would be done", section=_O),
-        Option("simulate", ("-S", "--simulate"), "like --run, and show the steps and the status after them",
+        Option("run", ("-R", "--run"), "run the scheduler and show the planned actions", section=_O),
+        Option("simulate", ("-S", "--simulate"), "like --run, and show each action and the resulting status",
                section=_O),
         Option("in-place", ("-X", "--in-place"), "like --simulate, and store the result in the input file",
                section=_O),
         Option("show-attrs", ("-A", "--show-attrs"), "show node attributes", section=_O),
         Option("show-failcounts", ("-c", "--show-failcounts"), "show fail counts and failed actions", section=_O),
         Option("show-scores", ("-s", "--show-scores"), "show the assignment scores", section=_O),
-        Option("show-utilization", ("-U", "--show-utilization"), "show capacities and what is taken of them",
+        Option("show-utilization", ("-U", "--show-utilization"), "show node capacities and their use",
                section=_O),
-        Option("explain", ("--explain",), "say why a resource is where, and why not elsewhere; a node may follow",
+        Option("explain", ("--explain",), "explain a resource's placement; a node name may follow",
                REQUIRED, "RSC", section=_O),
-        Option("as-pacekeeper", ("--as-pacekeeper",), "leave alone what Pacekeeper does not run (the classes "
-               "upstart and nagios), as its clusters do; so it is in any case without a file", section=_O),
+        Option("as-pacekeeper", ("--as-pacekeeper",), "treat upstart and nagios resources as unmanaged, as Pacekeeper does (implied for the live CIB)", section=_O),
         Option("profile", ("-P", "--profile"), "process all XML files in DIR and show how long each takes", REQUIRED,
                "DIR", section=_O),
         Option("repeat", ("-N", "--repeat"), "with --profile: process each file N times", REQUIRED, "N", section=_O),
         # These two are accepted for compatibility. Their behaviour is always on, as in Pacemaker.
         Option("pending", ("-j", "--pending"), ""),
         Option("fancy", ("--text-fancy",), ""),
-        Option("node-up", ("-u", "--node-up"), "bring a node online; one that is not there is added", REQUIRED, "NODE",
+        Option("node-up", ("-u", "--node-up"), "bring a node online, adding it if it is unknown", REQUIRED, "NODE",
                section=_E),
         Option("node-down", ("-d", "--node-down"), "take a node offline", REQUIRED, "NODE", section=_E),
-        Option("node-fail", ("-f", "--node-fail"), "let a node fail", REQUIRED, "NODE", section=_E),
-        Option("op-inject", ("-i", "--op-inject"), "put the result of an operation into the document", REQUIRED,
+        Option("node-fail", ("-f", "--node-fail"), "mark a node as failed", REQUIRED, "NODE", section=_E),
+        Option("op-inject", ("-i", "--op-inject"), "inject an operation result", REQUIRED,
                "OPSPEC", section=_E),
-        Option("op-fail", ("-F", "--op-fail"), "let an operation have this result if it is simulated; that ends the "
-               "transition", REQUIRED, "OPSPEC", section=_E),
-        Option("set-datetime", ("-t", "--set-datetime"), "pretend that it is this time (ISO 8601)", REQUIRED,
+        Option("op-fail", ("-F", "--op-fail"), "give a simulated operation this result, which ends the transition", REQUIRED, "OPSPEC", section=_E),
+        Option("set-datetime", ("-t", "--set-datetime"), "simulate at this time (ISO 8601)", REQUIRED,
                "DATETIME", section=_E),
         Option("quorum", ("-q", "--quorum"), "whether the cluster has quorum: true or false", REQUIRED, "QUORUM",
                section=_E),
@@ -74,30 +72,30 @@ TOOL = Tool(
                "DEVICE", section=_E),
         Option("ticket-grant", ("-g", "--ticket-grant"), "grant a ticket", REQUIRED, "TICKET", section=_E),
         Option("ticket-revoke", ("-r", "--ticket-revoke"), "revoke a ticket", REQUIRED, "TICKET", section=_E),
-        Option("ticket-standby", ("-b", "--ticket-standby"), "make a ticket standby", REQUIRED, "TICKET", section=_E),
+        Option("ticket-standby", ("-b", "--ticket-standby"), "put a ticket in standby", REQUIRED, "TICKET", section=_E),
         Option("ticket-activate", ("-e", "--ticket-activate"), "activate a ticket", REQUIRED, "TICKET", section=_E),
-        Option("save-input", ("-I", "--save-input"), "save the document that is processed, with what was put in",
+        Option("save-input", ("-I", "--save-input"), "save the input CIB, including injected events",
                REQUIRED, "FILE", section=_A),
-        Option("save-output", ("-O", "--save-output"), "save the document as it is at the end", REQUIRED, "FILE",
+        Option("save-output", ("-O", "--save-output"), "save the resulting CIB", REQUIRED, "FILE",
                section=_A),
         Option("save-graph", ("-G", "--save-graph"), "save the transition graph as XML", REQUIRED, "FILE", section=_A),
         Option("save-dotfile", ("-D", "--save-dotfile"), "save the transition graph in the DOT language", REQUIRED,
                "FILE", section=_A),
-        Option("all-actions", ("-a", "--all-actions"), "show in the DOT file also what is not needed", section=_A),
-        Option("live-check", ("-L", "--live-check"), "work on the cluster's document, as without any of these three",
+        Option("all-actions", ("-a", "--all-actions"), "include optional actions in the DOT file", section=_A),
+        Option("live-check", ("-L", "--live-check"), "use the live CIB (default)",
                section=_S),
-        Option("xml-file", ("-x", "--xml-file"), "work on this document (-: standard input; .bz2 is understood)",
+        Option("xml-file", ("-x", "--xml-file"), "read the CIB from FILE (.bz2 is supported; - is standard input)",
                REQUIRED, "FILE", section=_S),
-        Option("xml-pipe", ("-p", "--xml-pipe"), "work on the document on standard input", section=_S),
-        Option("quiet", ("-Q", "--quiet"), "show only what was asked for", section="General"),
+        Option("xml-pipe", ("-p", "--xml-pipe"), "read the CIB from standard input", section=_S),
+        Option("quiet", ("-Q", "--quiet"), "show only the requested output", section="General"),
         Option("verbose", ("-V", "--verbose"), "show the numbers of actions in the DOT file", section="General"),
         Option("help", ("-h", "-?", "--help", "--help-all", "--help-output", "--help-operations", "--help-synthetic",
-                        "--help-artifact", "--help-source"), "this text", section="General"),
+                        "--help-artifact", "--help-source"), "show this help", section="General"),
     ),
     usage="[options] [--explain RSC [NODE]]",
     words=True,
     notes=_NOTES,
-    about=lambda: "policy engine: plain Python\n",
+    about=lambda: "scheduler: plain Python\n",
     is_private=True,
 )  # fmt: skip
 _NODES = (("node-up", ONLINE), ("node-down", OFFLINE), ("node-fail", FAILING))
@@ -175,11 +173,11 @@ class Arguments:
         self.injections = _injections(given)
         self.injections.results = self._results(given.all("op-inject"))
         if self.explain and given.get("output-as", "text") != "text":
-            raise UsageError("--explain answers in text only")
+            raise UsageError("--explain supports only text output")
         if self.in_place and self.source == STANDARD_INPUT:
-            raise UsageError("--in-place needs a file, standard input can't be written to: use --save-output")
+            raise UsageError("--in-place cannot write to standard input: use --save-output")
         if self.in_place and self.save_output:
-            raise UsageError("--in-place and --save-output exclude each other")
+            raise UsageError("--in-place and --save-output cannot be used together")
 
     def _results(self, specs: list[str]) -> list[ResultInjected]:
         results = []
@@ -187,13 +185,13 @@ class Arguments:
             try:
                 results.append(ResultInjected(spec))
             except UsageError as error:
-                self.unread.append(f"{error.text}; going on without it")
+                self.unread.append(f"{error.text}; ignoring it")
         return results
 
 
 def _number(option: str, value: str) -> int:
     if not is_number(value) or not int(value):
-        raise UsageError(f"Option {option} has the value '{value}', expected a number from 1 on")
+        raise UsageError(f"Option {option} has the value '{value}', expected a positive integer")
     return int(value)
 
 

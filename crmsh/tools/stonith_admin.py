@@ -35,39 +35,39 @@ TOOL = Tool(
         Option("fence", ("-F", "--fence"), "power NODE off", REQUIRED, "NODE", section=_C),
         Option("reboot", ("-B", "--reboot"), "reboot NODE", REQUIRED, "NODE", section=_C),
         Option("unfence", ("-U", "--unfence"), "power NODE on", REQUIRED, "NODE", section=_C),
-        Option("confirm", ("-C", "--confirm"), "NODE is down, on my word", REQUIRED, "NODE", section=_C),
-        Option("history", ("-H", "--history"), "fencing actions of NODE (* or empty: of all); -V: with the devices",
+        Option("confirm", ("-C", "--confirm"), "declare NODE down without fencing it; this can corrupt data if it is still running", REQUIRED, "NODE", section=_C),
+        Option("history", ("-H", "--history"), "show the fencing history of NODE (* for all); -V adds the devices",
                REQUIRED, "NODE", section=_Q),
-        Option("last", ("-h", "--last"), "when NODE was last fenced successfully", REQUIRED, "NODE", section=_Q),
-        Option("list", ("-l", "--list"), "devices that can fence NODE", REQUIRED, "NODE", section=_Q),
-        Option("list-registered", ("-L", "--list-registered"), "all configured devices", section=_Q),
-        Option("list-installed", ("-I", "--list-installed"), "fence agents on this node", section=_Q),
-        Option("list-targets", ("-s", "--list-targets"), "nodes that DEVICE can fence", REQUIRED, "DEVICE",
+        Option("last", ("-h", "--last"), "show when NODE was last fenced successfully", REQUIRED, "NODE", section=_Q),
+        Option("list", ("-l", "--list"), "list the devices that can fence NODE", REQUIRED, "NODE", section=_Q),
+        Option("list-registered", ("-L", "--list-registered"), "list all configured devices", section=_Q),
+        Option("list-installed", ("-I", "--list-installed"), "list the fence agents installed on this node", section=_Q),
+        Option("list-targets", ("-s", "--list-targets"), "list the nodes that DEVICE can fence", REQUIRED, "DEVICE",
                section=_Q),
-        Option("query", ("-Q", "--query"), "whether DEVICE answers on this node", REQUIRED, "DEVICE", section=_Q),
-        Option("metadata", ("-M", "--metadata"), "the description of the agent that --agent names", OPTIONAL, "AGENT",
+        Option("query", ("-Q", "--query"), "check that DEVICE responds from this node", REQUIRED, "DEVICE", section=_Q),
+        Option("metadata", ("-M", "--metadata"), "print the metadata of --agent", OPTIONAL, "AGENT",
                section=_Q),
-        Option("validate", ("-K", "--validate"), "let the agent that --agent names check the --option values",
+        Option("validate", ("-K", "--validate"), "validate the --option values with --agent",
                section=_Q),
         Option("agent", ("-a", "--agent"), "a fence agent", REQUIRED, "AGENT", section=_O),
-        Option("option", ("-o", "--option"), "a parameter for it", REQUIRED, "NAME=VALUE", section=_O),
-        Option("timeout", ("-t", "--timeout"), "how long each action on a device may take", REQUIRED, "TIME",
+        Option("option", ("-o", "--option"), "a parameter for the agent", REQUIRED, "NAME=VALUE", section=_O),
+        Option("timeout", ("-t", "--timeout"), "timeout of each device action", REQUIRED, "TIME",
                section=_O),
-        Option("tolerance", ("--tolerance",), "do nothing where the same was done in this time", REQUIRED, "TIME",
+        Option("tolerance", ("--tolerance",), "do nothing if the same action succeeded within TIME", REQUIRED, "TIME",
                section=_O),
-        Option("as-node-id", ("-n", "--as-node-id"), "the node is given by its id", section=_O),
-        Option("broadcast", ("-b", "--broadcast"), "accepted: the history is that of the whole cluster", section=_O),
-        Option("cleanup", ("-c", "--cleanup"), "with -H: forget what is over, on all nodes; alone: of all", section=_O),
-        Option("tag", ("-T", "--tag"), "accepted: a mark for logs", REQUIRED, "TAG", section=_O),
+        Option("as-node-id", ("-n", "--as-node-id"), "interpret NODE as a node id", section=_O),
+        Option("broadcast", ("-b", "--broadcast"), "ignored: the history always covers the whole cluster", section=_O),
+        Option("cleanup", ("-c", "--cleanup"), "clear completed actions from the history (of NODE, with -H)", section=_O),
+        Option("tag", ("-T", "--tag"), "ignored", REQUIRED, "TAG", section=_O),
         Option("delay", ("-y", "--delay"), "", REQUIRED, "TIME"),
         Option("register", ("-R", "--register"), "", REQUIRED, "DEVICE"),
         Option("deregister", ("-D", "--deregister"), "", REQUIRED, "DEVICE"),
         Option("register-level", ("-r", "--register-level"), "", REQUIRED, "TARGET"),
         Option("deregister-level", ("-d", "--deregister-level"), "", REQUIRED, "TARGET"),
-        Option("quiet", ("-q", "--quiet"), "print the essentials only", section=_O),
+        Option("quiet", ("-q", "--quiet"), "print minimal output", section=_O),
     ),
     refused={
-        "delay": "a delay belongs to the device: set its parameter pcmk_delay_base",
+        "delay": "set the device parameter pcmk_delay_base instead",
         "register": "devices are resources of class stonith: use 'crm configure primitive'",
         "deregister": "devices are resources of class stonith: use 'crm configure delete'",
         "register-level": "levels are part of the configuration: use 'crm configure fencing_topology'",
@@ -200,7 +200,7 @@ def _ask_device(call: ToolCall, question: Question, name: str) -> list[str]:
 def _agent(call: ToolCall, name: str) -> str:
     chosen = name or call.given.get("agent")
     if not chosen:
-        raise UsageError("the agent is not named: add --agent AGENT")
+        raise UsageError("no agent was given: add --agent AGENT")
     known = agent_types("stonith")
     if chosen not in known:
         raise Failure(exit_codes.NO_SUCH, f"there is no fence agent '{chosen}' on this node"
@@ -211,7 +211,7 @@ def _agent(call: ToolCall, name: str) -> str:
 def _metadata(call: ToolCall, agent: str) -> int:
     done = ask_fence_agent(agent, "metadata", {})
     if done.code or not done.out:
-        raise Failure(exit_codes.ERROR, f"the agent {agent} does not describe itself: {done.err.strip()}")
+        raise Failure(exit_codes.ERROR, f"the agent {agent} returned no metadata: {done.err.strip()}")
     text = as_device(done.out.encode()).decode()
     if call.as_xml:
         call.root.add("metadata").raw = text
@@ -245,7 +245,9 @@ def _clean_up(call: ToolCall) -> int:
         call.say(f"cleaning up fencing-history{f' for node {target}' if target else ''}\n")
     left = open_backend().client().clean_fence_history(target)
     if any(record.state.is_over for record in left):
-        raise Failure(exit_codes.ERROR, "the controller of this node is of an older release, which can't clean it up")
+        raise Failure(
+            exit_codes.ERROR, "this node's controller is an older release that cannot clear the fencing history"
+        )
     return exit_codes.OK
 
 

@@ -20,7 +20,7 @@ def main() -> NoReturn:
     sys.argv = sys.argv[1:]
     known = COMMANDS | ON_THIS_MACHINE
     if not sys.argv or sys.argv[0] not in known:
-        wrong = f"{sys.argv[0]} is no command" if sys.argv else "a command is missing"
+        wrong = f"unknown command '{sys.argv[0]}'" if sys.argv else "a command is missing"
         sys.stderr.write(f"pacekeeper: {wrong}: expected one of {', '.join(sorted(known))}\n")
         leave(exit_codes.USAGE)
     be_known_as(sys.argv[0])

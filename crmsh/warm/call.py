@@ -94,14 +94,14 @@ def _receive(connection: socket.socket) -> LaunchedCall:
     room = socket.CMSG_SPACE(_DESCRIPTORS.size)
     data, ancillary, _, _ = connection.recvmsg(64 * 1024, room, socket.MSG_CMSG_CLOEXEC)
     if not data or not ancillary:
-        raise ConnectionError("the launcher has gone")
+        raise ConnectionError("the launcher has disconnected")
     size, argument_count, mask = _HEAD.unpack_from(data)
     texts = [data[_HEAD.size :]]
     missing = size - len(texts[0])
     while missing > 0:
         more = connection.recv(min(missing, 1 << 20))
         if not more:
-            raise ConnectionError("the launcher has gone")
+            raise ConnectionError("the launcher has disconnected")
         texts.append(more)
         missing -= len(more)
     return LaunchedCall(b"".join(texts).split(b"\0")[:-1], argument_count, mask, _DESCRIPTORS.unpack(ancillary[0][2]))
@@ -159,7 +159,7 @@ def _run(tool: Main) -> int:
         sys.stderr.flush()
     except (OSError, ValueError) as error:
         with suppress(OSError, ValueError):
-            sys.stderr.write(f"{sys.argv[0]}: not all of the answer could be written: {error}\n")
+            sys.stderr.write(f"{sys.argv[0]}: could not write all output: {error}\n")
         return _UNFLUSHED
     return code
 
