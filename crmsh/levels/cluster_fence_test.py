@@ -16,7 +16,7 @@ from manage.backend import own_name
 from manage.simulation.node_loss import loss_of
 from stonith.device import is_same_node
 
-_HEAD = ("device", "tested from", "about", "answer", "took")
+_HEAD = ("device", "tested from", "target", "result", "time")
 _RESET = "--reset"
 
 

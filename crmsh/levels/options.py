@@ -8,6 +8,8 @@ from crmsh.caller.preferences import PREFERENCES, checked, keep, name_of
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from manage.ground.errors import did_you_mean
 
+_EXAMPLE_VALUES = {"editor": "vi", "pager": "less", "user": "alice", "obscure-pattern": "'passw* | ip'"}
+
 
 def show(session: ShellSession, arguments: list[str]) -> None:
     """Print one preference, all preferences, or those that differ from their defaults."""

@@ -56,7 +56,7 @@ LEVEL = Level(
         Command("test", examine_agent, "test [CLASS:[PROVIDER:]]TYPE|FILE [NAME=VALUE…]",
                 "test an agent for OCF conformance on this node", minimum=1, arguments=("agent",),
                 example="test ./CronJobs file=/srv/db/jobs"),
-        Command("providers", providers, "providers TYPE [CLASS]", "list the providers of an agent", minimum=1, maximum=2,
-                example="providers Dummy"),
+        Command("providers", providers, "providers TYPE [CLASS]", "list the providers of an agent", minimum=1,
+                maximum=2, example="providers Dummy"),
     ),
 )  # fmt: skip

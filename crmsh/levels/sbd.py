@@ -463,12 +463,11 @@ LEVEL = Level(
     commands=commands(
         Command("status", status, "status", "show the SBD disks and check that fencing is reliable", maximum=0,
                 more=_about),
-        Command("device", device, "device {add|remove} DISK…", "add or remove SBD disks", minimum=2,
-                changes=True, complete=_complete_device, more=_about,
-                example="device add /dev/disk/by-id/scsi-1-part1"),
-        Command("configure", configure, "configure show [PART…] | NAME=VALUE…", "show or set the disks, timeouts and watchdog",
-                minimum=1, changes=True, complete=_complete_configure, more=_about_configure,
-                example="configure watchdog-timeout=15 msgwait-timeout=30"),
+        Command("device", device, "device {add|remove} DISK…", "add or remove SBD disks", minimum=2, changes=True,
+                complete=_complete_device, more=_about, example="device add /dev/disk/by-id/scsi-1-part1"),
+        Command("configure", configure, "configure show [PART…] | NAME=VALUE…",
+                "show or set the disks, timeouts and watchdog", minimum=1, changes=True, complete=_complete_configure,
+                more=_about_configure, example="configure watchdog-timeout=15 msgwait-timeout=30"),
         Command("purge", purge, "purge", "disable SBD fencing", maximum=0, changes=True),
     ),
 )  # fmt: skip

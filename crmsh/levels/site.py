@@ -73,7 +73,7 @@ LEVEL = Level(
     summary="manage the tickets of a multi-site cluster",
     commands=commands(
         Command("ticket", ticket, f"ticket {{{'|'.join(_VERBS)}}} TICKET [--force]",
-                "grant, revoke, show or delete a ticket", minimum=2, maximum=3, changes=True,
-                complete=_complete, example="ticket standby db-owner"),
+                "grant, revoke, show or delete a ticket", minimum=2, maximum=3, changes=True, complete=_complete,
+                example="ticket standby db-owner"),
     ),
 )  # fmt: skip

@@ -42,7 +42,7 @@ _WORDS = {"set": (3, 4), "get": (3,), "check": (3,), "stash": (3,), "unstash": (
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 

@@ -26,10 +26,10 @@ TOOL = Tool(
         Option("user", ("-u", "--user"), "log in to other nodes as this user", REQUIRED, "USER"),
         Option("directory", ("-d", "--as-directory"), "create a directory instead of a .tar.bz2 archive"),
         Option("dest", ("--dest",), "path of the report", REQUIRED, "DEST"),
-        Option("cluster", ("-c", "--cluster"), "accepted", REQUIRED, "TYPE"),
-        Option("corosync", ("-C", "--corosync"), "accepted"),
-        Option("depth", ("-D", "--max-depth"), "accepted", REQUIRED, "NUMBER"),
-        Option("sos-mode", ("--sos-mode",), "accepted"),
+        Option("cluster", ("-c", "--cluster"), "ignored", REQUIRED, "TYPE"),
+        Option("corosync", ("-C", "--corosync"), "ignored"),
+        Option("depth", ("-D", "--max-depth"), "ignored", REQUIRED, "NUMBER"),
+        Option("sos-mode", ("--sos-mode",), "ignored"),
         Option("rsh", ("-e", "--rsh"), "", REQUIRED, "COMMAND"),
         Option("cts", ("-T", "--cts", "--cts-log"), "", REQUIRED, "TEST"),
         Option("version", ("-v", "-$", "--version"), "print the version"),
@@ -46,7 +46,7 @@ TOOL = Tool(
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 

@@ -79,7 +79,7 @@ def availability(session: ShellSession, arguments: list[str]) -> None:
 
 
 def _table(found: list[account.Availability]) -> Iterable[str]:
-    rows = [("Service", "Outages", "Away", "Available")]
+    rows = [("Service", "Outages", "Downtime", "Available")]
     for each in found:
         count = f"{each.outages}{f' ({each.planned} planned)' if each.planned else ''}"
         away = account.bounds_in_words(each.away_at_least_s * 1000, each.away_at_most_s * 1000)

@@ -50,7 +50,7 @@ _COMMANDS = ("query", "update", "update-both", "delete")
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 

@@ -48,7 +48,8 @@ TOOL = Tool(
         Option("commit-transaction", ("--commit-transaction",), "apply several commands atomically", section=_C),
         Option("empty", ("-a", "--empty"), "print an empty CIB", OPTIONAL, "SCHEMA", section=_C),
         Option("md5-sum", ("-5", "--md5-sum"), "print the on-disk digest of the input", section=_C),
-        Option("md5-sum-versioned", ("-6", "--md5-sum-versioned"), "print the input's digest as used in patches", section=_C),
+        Option("md5-sum-versioned", ("-6", "--md5-sum-versioned"), "print the input's digest as used in patches",
+               section=_C),
         Option("xml-file", ("-x", "--xml-file"), "input from FILE", REQUIRED, "FILE", section=_D),
         Option("xml-text", ("-X", "--xml-text"), "input from TEXT", REQUIRED, "TEXT", section=_D),
         Option("xml-pipe", ("-p", "--xml-pipe"), "input from standard input", section=_D),
@@ -58,15 +59,16 @@ TOOL = Tool(
         Option("scope", ("-o", "--scope"), "limit the command to a CIB section", REQUIRED, "SECTION", section=_A),
         Option("xpath", ("-A", "--xpath"), "select elements by XPath", REQUIRED, "XPATH", section=_A),
         Option("score", ("--score",), "ignored: value++ and value+=N always add", section=_A),
-        Option("allow-create", ("-c", "--allow-create"), "with --modify: create the object if it is missing", section=_A),
+        Option("allow-create", ("-c", "--allow-create"), "with --modify: create the object if it is missing",
+               section=_A),
         Option("no-children", ("-n", "--no-children"), "print elements without their children", section=_A),
         Option("node-path", ("-e", "--node-path"), "print the paths of the matches", section=_A),
         Option("local", ("-l", "--local"), "ignored: this node always answers queries", section=_A),
         Option("sync-call", ("-s", "--sync-call"), "ignored: the tool always waits for the result", section=_A),
         Option("user", ("-U", "--user"), "run with the ACL permissions of USER", REQUIRED, "USER", section=_A),
         Option("show-access", ("-S", "--show-access"),
-               "with --query and --user: mark the user's permissions (text, color, namespace or auto)",
-               OPTIONAL, "FORM", section=_A),
+               "with --query and --user: mark the user's permissions (text, color, namespace or auto)", OPTIONAL,
+               "FORM", section=_A),
         Option("node", ("-N", "--node", "-h", "--host"), "with --query: read the CIB replica of NODE", REQUIRED, "NODE",
                section=_A),
     ),
@@ -90,7 +92,7 @@ _DANGEROUS = "The supplied command is considered dangerous. To prevent accidenta
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 

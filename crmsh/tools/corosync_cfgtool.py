@@ -31,7 +31,7 @@ TOOL = Tool(
         Option("shutdown", ("-H",), ""),
         Option("force", ("--force",), ""),
         Option("version", ("-V", "--version"), "print the version"),
-        Option("verbose", ("--verbose",), "accepted"),
+        Option("verbose", ("--verbose",), "ignored"),
         Option("help", ("-h", "--help"), "show this help"),
     ),
     formats=("text",),
@@ -41,7 +41,7 @@ _FAULTY = 1
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     hand_over(TOOL.name, argv)
     return run(TOOL, argv, _answer)
 

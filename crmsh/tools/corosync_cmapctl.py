@@ -37,7 +37,7 @@ TOOL = Tool(
         Option("load", ("-p",), "", REQUIRED, "FILE"),
         Option("clear", ("-C",), ""),
         Option("version", ("-V", "--version"), "print the version"),
-        Option("verbose", ("--verbose",), "accepted"),
+        Option("verbose", ("--verbose",), "ignored"),
         Option("help", ("-h", "--help"), "show this help"),
     ),
     usage="[options] [KEY…]",
@@ -60,7 +60,7 @@ class KeyValue(NamedTuple):
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     hand_over(TOOL.name, argv)
     return run(TOOL, argv, _answer)
 

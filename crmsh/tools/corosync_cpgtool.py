@@ -18,7 +18,7 @@ TOOL = Tool(
         Option("names", ("-n",), "print only the name of the group"),
         Option("plain", ("-e",), "ignored: the group name needs no escaping"),
         Option("version", ("-V", "--version"), "print the version"),
-        Option("verbose", ("--verbose",), "accepted"),
+        Option("verbose", ("--verbose",), "ignored"),
         Option("help", ("-h", "--help"), "show this help"),
     ),
     formats=("text",),
@@ -28,7 +28,7 @@ _GROUP = "pacekeeper"
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     hand_over(TOOL.name, argv)
     return run(TOOL, argv, _answer)
 

@@ -40,7 +40,7 @@ TOOL = Tool(
         ),
         Option("force", ("-f",), ""),
         Option("version", ("-V", "--version"), "print the version"),
-        Option("verbose", ("--verbose",), "accepted"),
+        Option("verbose", ("--verbose",), "ignored"),
         Option("help", ("-h", "--help"), "show this help"),
     ),
     formats=("text",),
@@ -50,7 +50,7 @@ _NO_QUORUM, _NO_QUORUM_PARSABLE = 2, 1
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     hand_over(TOOL.name, argv)
     return run(TOOL, argv, _answer)
 

@@ -25,7 +25,8 @@ TOOL = Tool(
     (
         Option("original", ("-o", "--original"), "read the original from FILE (- is standard input)", REQUIRED, "FILE",
                section=_X),
-        Option("original-string", ("-O", "--original-string"), "the original as an XML string", REQUIRED, "XML", section=_X),
+        Option("original-string", ("-O", "--original-string"), "the original as an XML string", REQUIRED, "XML",
+               section=_X),
         Option("new", ("-n", "--new"), "compare with the document in FILE", REQUIRED, "FILE", section=_O),
         Option("new-string", ("-N", "--new-string"), "compare with this XML string", REQUIRED, "XML", section=_O),
         Option("patch", ("-p", "--patch"), "apply the patch in FILE and print the result", REQUIRED, "FILE",

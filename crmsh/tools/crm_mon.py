@@ -44,8 +44,8 @@ TOOL = Tool(
         Option("once", ("-1", "--one-shot"), "display the status once and exit", section=_D),
         Option("interval", ("-i", "--interval"), "update interval for --daemonize; otherwise ignored", REQUIRED,
                "SECONDS", section=_D),
-        Option("include", ("-I", "--include"), "sections to show: all, none, default, or section names", REQUIRED, "LIST",
-               section=_S),
+        Option("include", ("-I", "--include"), "sections to show: all, none, default, or section names", REQUIRED,
+               "LIST", section=_S),
         Option("exclude", ("-U", "--exclude"), "sections to hide", REQUIRED, "LIST", section=_S),
         Option("node", ("--node",), "show only this node, or the nodes with this tag", REQUIRED, "NODE", section=_S),
         Option("resource", ("--resource",), "show only this resource, or the resources with this tag", REQUIRED, "RSC",
@@ -58,8 +58,8 @@ TOOL = Tool(
         Option("tickets", ("-c", "--tickets"), "show tickets", section=_S),
         Option("fence-history", ("-m", "--fence-history"), "fencing actions: 0 none, 1 failed and pending, 2 all",
                FOLLOWING, "LEVEL", section=_S),
-        Option("neg-locations", ("-L", "--neg-locations"), "show bans (negative location constraints)", FOLLOWING, "PREFIX",
-               section=_S),
+        Option("neg-locations", ("-L", "--neg-locations"), "show bans (negative location constraints)", FOLLOWING,
+               "PREFIX", section=_S),
         Option("show-node-attributes", ("-A", "--show-node-attributes"), "show node attributes", section=_S),
         Option("hide-headers", ("-D", "--hide-headers"), "hide all headers", section=_S),
         Option("show-detail", ("-R", "--show-detail"), "show ids, clone instances and failure details", section=_S),
@@ -70,17 +70,15 @@ TOOL = Tool(
         Option("simple", ("-s", "--simple-status"), "print a one-line status for Nagios", section=_D),
         Option("as-xml", ("-X", "--as-xml"), "print XML in the legacy format", section=_D),
         Option("as-html", ("-h", "--as-html"), "write an HTML page to FILE", REQUIRED, "FILE", section=_D),
-        Option("html-cgi", ("-w", "--html-cgi", "--web-cgi"), "print an HTML page with a CGI header",
-               section=_D),
+        Option("html-cgi", ("-w", "--html-cgi", "--web-cgi"), "print an HTML page with a CGI header", section=_D),
         Option("html-title", ("--html-title",), "title of the page", REQUIRED, "TITLE", section=_D),
         Option("html-stylesheet", ("--html-stylesheet",), "style sheet of the page", REQUIRED, "URI", section=_D),
-        Option("html-charset", ("--html-charset",), "character set of the page", REQUIRED, "NAME",
-               section=_D),
+        Option("html-charset", ("--html-charset",), "character set of the page", REQUIRED, "NAME", section=_D),
         Option("xml-file", ("-x", "--xml-file"), "show the CIB in FILE", REQUIRED, "FILE", section=_D),
         Option("daemonize", ("-d", "--daemonize"), "run in the background and keep the --output-to file up to date",
                section=_D),
-        Option("pid-file", ("-p", "--pid-file"), "with --daemonize: write the process id to FILE", REQUIRED,
-               "FILE", section=_D),
+        Option("pid-file", ("-p", "--pid-file"), "with --daemonize: write the process id to FILE", REQUIRED, "FILE",
+               section=_D),
         Option("watch-fencing", ("-W", "--watch-fencing"), ""),
         Option("external-agent", ("-E", "--external-agent"), "", REQUIRED, "AGENT"),
         Option("external-recipient", ("-e", "--external-recipient"), "", REQUIRED, "RECIPIENT"),
@@ -96,7 +94,7 @@ TOOL = Tool(
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
 
     def answer(call: ToolCall) -> int:
         file = call.given.get("xml-file")

@@ -35,7 +35,7 @@ NO_SUCH, UNSAFE = 105, 107
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 

@@ -63,7 +63,8 @@ TOOL = Tool(
         Option("list-operations", ("-O", "--list-operations"), "print active operations", section=_Q),
         Option("list-all-operations", ("-o", "--list-all-operations"), "print all operations", section=_Q),
         Option("query-xml", ("-q", "--query-xml"), "print the configuration of a resource", section=_Q),
-        Option("query-xml-raw", ("-w", "--query-xml-raw"), "print the configuration without expanding templates", section=_Q),
+        Option("query-xml-raw", ("-w", "--query-xml-raw"), "print the configuration without expanding templates",
+               section=_Q),
         Option("locate", ("-W", "--locate"), "print where a resource runs", section=_Q),
         Option("constraints", ("-a", "--constraints"), "print the constraints of a resource", section=_Q),
         Option("stack", ("-A", "--stack"), "like --constraints, but follow colocations recursively", section=_Q),
@@ -84,17 +85,18 @@ TOOL = Tool(
         Option("ban", ("-B", "--ban"), "ban a resource from a node", section=_L),
         Option("clear", ("-U", "--clear"), "remove the constraints created by --move and --ban", section=_L),
         Option("expired", ("-e", "--expired"), "with --clear: remove only expired constraints", section=_L),
-        Option("lifetime", ("-u", "--lifetime"), "duration of the move or ban (ISO 8601)", REQUIRED, "TIME", section=_L),
+        Option("lifetime", ("-u", "--lifetime"), "duration of the move or ban (ISO 8601)", REQUIRED, "TIME",
+               section=_L),
         Option("promoted", ("--promoted", "--master"), "for the promoted role only", section=_L),
         Option("wait", ("--wait",), "wait until the cluster is idle", section=_C),
         Option("restart", ("--restart",), "restart a resource (only on NODE, with -N)", section=_C),
         Option("delete", ("-D", "--delete"), "remove a resource from the configuration (with -t)", section=_C),
         Option("resource", ("-r", "--resource"), "the resource", REQUIRED, "RSC", section=_O),
-        Option("node", ("-N", "--node", "-H", "--host-uname"), "the node; rejected by commands that are not node-specific",
-               REQUIRED, "NODE", section=_O),
+        Option("node", ("-N", "--node", "-H", "--host-uname"),
+               "the node; rejected by commands that are not node-specific", REQUIRED, "NODE", section=_O),
         Option("recursive", ("--recursive",), "with --meta: also change colocated resources", section=_O),
-        Option("resource-type", ("-t", "--resource-type"), "with --delete: primitive, group, clone or bundle", REQUIRED, "TYPE",
-               section=_O),
+        Option("resource-type", ("-t", "--resource-type"), "with --delete: primitive, group, clone or bundle", REQUIRED,
+               "TYPE", section=_O),
         Option("value", ("-v", "--parameter-value"), "the value for --set-parameter", REQUIRED, "VALUE", section=_O),
         Option("meta", ("-m", "--meta"), "select a meta attribute instead of a parameter", section=_O),
         Option("utilization", ("-z", "--utilization"), "select a utilization attribute", section=_O),
@@ -117,17 +119,29 @@ TOOL = Tool(
         Option("force-demote", ("--force-demote",), "run the agent's demote action", section=_H),
         Option("list-options", ("--list-options",), "list meta attributes or common fence device parameters", REQUIRED,
                "primitive|fencing", section=_Q),
-        Option("class", ("--class",), "describes the agent for --validate or --force-* without -r", REQUIRED, "CLASS", section=_O),
-        Option("agent", ("--agent",), "describes the agent for --validate or --force-* without -r", REQUIRED, "AGENT", section=_O),
-        Option("provider", ("--provider",), "describes the agent for --validate or --force-* without -r", REQUIRED, "PROVIDER", section=_O),
-        Option("option", ("--option",), "describes the agent for --validate or --force-* without -r", REQUIRED, "NAME=VALUE", section=_O),
+        Option("class", ("--class",), "agent class for --validate or --force-*", REQUIRED, "CLASS", section=_O),
+        Option("agent", ("--agent",), "agent name for --validate or --force-*", REQUIRED, "AGENT", section=_O),
+        Option("provider", ("--provider",), "agent provider for --validate or --force-*", REQUIRED, "PROVIDER",
+               section=_O),
+        Option("option", ("--option",), "agent parameter for --validate or --force-*", REQUIRED, "NAME=VALUE",
+               section=_O),
     ),
     words=True,
+    notes="""
+Effects of --force:
+  --cleanup, --refresh                 act only on the named resource, not on its group or clone
+  --constraints, --stack               list the constraints of the named resource, not of its group or clone
+  --set-parameter, --delete-parameter  change only the named resource, not its parent or members
+  --move                               create the constraint even if the resource already runs on that node
+  --delete                             delete the resource even if it is running
+  --force-start, --force-promote       run even if the resource is active elsewhere, which can corrupt data
+  all configuration changes            write even if this partition does not have a majority
+""",
 )  # fmt: skip
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 

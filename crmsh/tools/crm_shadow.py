@@ -45,8 +45,8 @@ TOOL = Tool(
         Option("force", ("-f", "--force"), "confirm a command that overwrites or deletes", section=_A),
         Option("batch", ("-b", "--batch"), "do not start a new shell", section=_A),
         Option("all", ("-a", "--all"), "with --commit: also replace the status section", section=_A),
-        Option("validate-with", ("-v", "--validate-with"), "with --create-empty: the schema to use", REQUIRED,
-               "SCHEMA", section=_A),
+        Option("validate-with", ("-v", "--validate-with"), "with --create-empty: the schema to use", REQUIRED, "SCHEMA",
+               section=_A),
     ),
     usage="query|command [options]",
 )  # fmt: skip

@@ -32,7 +32,7 @@ TOOL = Tool(
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 

@@ -57,7 +57,7 @@ _DIGITS_MAX = 20
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 

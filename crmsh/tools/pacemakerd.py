@@ -19,7 +19,7 @@ TOOL = Tool(
         Option("shutdown", ("-S", "--shutdown"), "stop this node, as 'heartbeat stop' does"),
         Option("foreground", ("-f", "--foreground"), ""),
         Option("standby", ("-s", "--standby"), ""),
-        Option("pid-file", ("-p", "--pid-file"), "accepted", REQUIRED, "FILE"),
+        Option("pid-file", ("-p", "--pid-file"), "ignored", REQUIRED, "FILE"),
     ),
     formats=("text",),
     refused={
@@ -30,7 +30,7 @@ TOOL = Tool(
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 

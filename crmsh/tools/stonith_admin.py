@@ -30,34 +30,35 @@ from stonith.hosts import may_fence
 _C, _Q, _O = "Commands", "Queries", "Options"
 TOOL = Tool(
     "stonith_admin",
-    "fencing",
+    "fence nodes and query fence devices",
     (
         Option("fence", ("-F", "--fence"), "power NODE off", REQUIRED, "NODE", section=_C),
         Option("reboot", ("-B", "--reboot"), "reboot NODE", REQUIRED, "NODE", section=_C),
         Option("unfence", ("-U", "--unfence"), "power NODE on", REQUIRED, "NODE", section=_C),
-        Option("confirm", ("-C", "--confirm"), "declare NODE down without fencing it; this can corrupt data if it is still running", REQUIRED, "NODE", section=_C),
+        Option("confirm", ("-C", "--confirm"),
+               "declare NODE down without fencing it; this can corrupt data if it is still running", REQUIRED, "NODE",
+               section=_C),
         Option("history", ("-H", "--history"), "show the fencing history of NODE (* for all); -V adds the devices",
                REQUIRED, "NODE", section=_Q),
         Option("last", ("-h", "--last"), "show when NODE was last fenced successfully", REQUIRED, "NODE", section=_Q),
         Option("list", ("-l", "--list"), "list the devices that can fence NODE", REQUIRED, "NODE", section=_Q),
         Option("list-registered", ("-L", "--list-registered"), "list all configured devices", section=_Q),
-        Option("list-installed", ("-I", "--list-installed"), "list the fence agents installed on this node", section=_Q),
+        Option("list-installed", ("-I", "--list-installed"), "list the fence agents installed on this node",
+               section=_Q),
         Option("list-targets", ("-s", "--list-targets"), "list the nodes that DEVICE can fence", REQUIRED, "DEVICE",
                section=_Q),
         Option("query", ("-Q", "--query"), "check that DEVICE responds from this node", REQUIRED, "DEVICE", section=_Q),
-        Option("metadata", ("-M", "--metadata"), "print the metadata of --agent", OPTIONAL, "AGENT",
-               section=_Q),
-        Option("validate", ("-K", "--validate"), "validate the --option values with --agent",
-               section=_Q),
+        Option("metadata", ("-M", "--metadata"), "print the metadata of --agent", OPTIONAL, "AGENT", section=_Q),
+        Option("validate", ("-K", "--validate"), "validate the --option values with --agent", section=_Q),
         Option("agent", ("-a", "--agent"), "a fence agent", REQUIRED, "AGENT", section=_O),
         Option("option", ("-o", "--option"), "a parameter for the agent", REQUIRED, "NAME=VALUE", section=_O),
-        Option("timeout", ("-t", "--timeout"), "timeout of each device action", REQUIRED, "TIME",
-               section=_O),
+        Option("timeout", ("-t", "--timeout"), "timeout of each device action", REQUIRED, "TIME", section=_O),
         Option("tolerance", ("--tolerance",), "do nothing if the same action succeeded within TIME", REQUIRED, "TIME",
                section=_O),
         Option("as-node-id", ("-n", "--as-node-id"), "interpret NODE as a node id", section=_O),
         Option("broadcast", ("-b", "--broadcast"), "ignored: the history always covers the whole cluster", section=_O),
-        Option("cleanup", ("-c", "--cleanup"), "clear completed actions from the history (of NODE, with -H)", section=_O),
+        Option("cleanup", ("-c", "--cleanup"), "clear completed actions from the history (of NODE, with -H)",
+               section=_O),
         Option("tag", ("-T", "--tag"), "ignored", REQUIRED, "TAG", section=_O),
         Option("delay", ("-y", "--delay"), "", REQUIRED, "TIME"),
         Option("register", ("-R", "--register"), "", REQUIRED, "DEVICE"),
@@ -78,7 +79,7 @@ _ACTIONS: dict[str, Literal["off", "on", "reboot"]] = {"fence": "off", "reboot":
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run the tool; returns the exit code."""
+    """Run the tool and return its exit code."""
     return run(TOOL, argv, _answer)
 
 

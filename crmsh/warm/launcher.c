@@ -1,10 +1,10 @@
-/* Has a process of the node carry out a command line tool, in which Python and all that the tool needs are loaded.
+/* Run a command-line tool in a pre-forked worker that already has Python and the tool loaded.
  *
- * Installed under the tool's name. It hands over what a new process would get: arguments, environment, directory, umask,
- * standard input, output and errors; passes signals on, and ends as the tool ends. Wherever that can't be done (no
- * cluster runs here, another user, a closed stream) it runs the tool in a process of its own, by the script that lies
- * beside this program, as launcher.sh does. The other side is crmsh/warm/server.py. Both sides are installed together; a
- * node that runs on meanwhile has the older one, which says by a number below zero that it has done nothing.
+ * This program is installed under the tool's name. It passes its arguments, environment, working directory, umask and
+ * standard streams to the worker, forwards signals, and exits with the tool's status. If no worker can be used (the
+ * cluster is stopped, the user differs, or a stream is closed), it runs the tool through the adjacent script, as
+ * launcher.sh does. The server is crmsh/warm/server.py. After an upgrade, a running node still has the old server,
+ * which declines every call with a negative reply.
  */
 
 #define _GNU_SOURCE
@@ -30,12 +30,12 @@
 
 #define SOCKET "tools.socket"
 
-/* The other side greets with one byte; when it has all, it says one number: the tool's exit code, or this. */
+/* The worker sends a one-byte greeting. It replies to the request with the tool's exit code, or with this value. */
 #define BY_YOURSELF (-1)
 
-#define LOST 102 /* CRM_EX_DISCONNECT: nobody knows whether the tool did its work. */
+#define LOST 102 /* CRM_EX_DISCONNECT: the outcome of the command is unknown. */
 
-/* So long somebody may take to greet us. What hangs gets nothing: it would keep the caller's streams open. */
+/* Timeout for the greeting. A hung worker must not receive the caller's streams, because it would keep them open. */
 #ifndef PATIENCE_S
 #define PATIENCE_S 1
 #endif
@@ -54,12 +54,12 @@ static void pass_on(int number)
 
     arrived = number;
     if (send(server, &said, 1, MSG_NOSIGNAL | MSG_DONTWAIT) < 0) {
-        /* There is nobody to tell any more, which ends the waiting for an answer. */
+        /* The worker has exited, which also ends the wait for its reply. */
     }
     errno = before;
 }
 
-/* Path of the script and name of the tool, from where this program lies. */
+/* Derive the script's path and the tool's name from this program's own path. */
 static int find_script(char *path, size_t size, char *name, size_t name_size)
 {
     char self[PATH_MAX];
@@ -77,7 +77,7 @@ static int find_script(char *path, size_t size, char *name, size_t name_size)
            (size_t)snprintf(name, name_size, "%s", last + 1) >= name_size;
 }
 
-/* The interpreter, which the installer has written into the script's first line; NULL if that begins otherwise. */
+/* Return the Python interpreter in the script's #! line, or NULL if the line names another program. */
 static char *find_python(const char *script, char *line, size_t size)
 {
     FILE *file = fopen(script, "re");
@@ -91,7 +91,7 @@ static char *find_python(const char *script, char *line, size_t size)
     return line + 2;
 }
 
-/* Run the tool in this process; returns only where that fails. */
+/* Run the tool in this process. Returns only on failure. */
 static void run(char *script, char *name, int count, char **arguments)
 {
     char line[PATH_MAX], *python = find_python(script, line, sizeof line);
@@ -102,7 +102,7 @@ static void run(char *script, char *name, int count, char **arguments)
     if (python) {
         *next++ = python;
         *next++ = "-I";
-    } /* else the installer has its own way to start an interpreter with a long path */
+    } /* otherwise the installer wrote a wrapper for an interpreter with a long path */
     *next++ = script;
     *next++ = name;
     memcpy(next, arguments, count * sizeof *arguments);
@@ -114,13 +114,13 @@ static int has_streams(void)
     return fcntl(0, F_GETFD) >= 0 && fcntl(1, F_GETFD) >= 0 && fcntl(2, F_GETFD) >= 0;
 }
 
-/* Whether this user's rights are other than usual, in a way that the other side can't see. */
+/* Return whether securebits are set. They affect privileges, and the worker cannot read them. */
 static int has_own_rules(void)
 {
     return prctl(PR_GET_SECUREBITS, 0, 0, 0, 0) != 0;
 }
 
-/* What a tool opens first would take a closed stream's place, and be written to or read as if it were that. */
+/* Open closed standard streams on /dev/null, so that files opened by the tool do not get their descriptors. */
 static void open_streams(void)
 {
     int opened;
@@ -147,7 +147,7 @@ static int connect_to_server(void)
     connected = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (connected < 0)
         return -1;
-    /* connect() waits, too, where many have called a server that hangs. */
+    /* connect() also blocks if a hung server's backlog is full. */
     if (setsockopt(connected, SOL_SOCKET, SO_SNDTIMEO, &PATIENCE, sizeof PATIENCE) ||
         connect(connected, (struct sockaddr *)&address, sizeof address) ||
         getsockopt(connected, SOL_SOCKET, SO_PEERCRED, &other, &length) || other.uid != geteuid() ||
@@ -161,13 +161,13 @@ static int connect_to_server(void)
     return connected;
 }
 
-/* Whether a text names something that only this process has, as the shell's <(command) does. */
+/* Return whether a string refers to a file private to this process, as the shell's <(command) does. */
 static int is_ours(const char *text)
 {
     return strstr(text, "/dev/fd/") || strstr(text, "/proc/self/");
 }
 
-/* One buffer of `size` bytes with every string and the zero that ends it; NULL where another process has no use for it. */
+/* Pack all strings, NUL-terminated, into one buffer of `size` bytes. Return NULL if a worker cannot use them. */
 static char *pack(const char *name, char **arguments, char **environment, uint32_t *argument_count, size_t *size)
 {
     char **lists[] = {arguments, environment}, **each, *packed, *end;
@@ -194,7 +194,7 @@ static char *pack(const char *name, char **arguments, char **environment, uint32
     return packed;
 }
 
-/* Hand everything over; 0 when the server has it all. */
+/* Send the request and the file descriptors. Return 0 on success. */
 static int hand_over(const char *name, char **arguments, char **environment)
 {
     uint32_t head[3];
@@ -237,13 +237,13 @@ static void watch_signals(void (*handler)(int))
     for (size_t at = 0; at < sizeof PASSED_ON / sizeof *PASSED_ON; at++) {
         struct sigaction before, wanted = {.sa_handler = handler};
 
-        /* What the caller had us ignore stays ignored, as by any program. */
+        /* Signals that the caller ignores stay ignored. */
         if (!sigaction(PASSED_ON[at], NULL, &before) && before.sa_handler != SIG_IGN)
             sigaction(PASSED_ON[at], &wanted, NULL);
     }
 }
 
-/* The exit code, or less than zero when the tool has not begun. */
+/* Return the tool's exit code, or a negative value if the tool was not started. */
 static int wait_for_result(void)
 {
     int32_t code;
@@ -253,17 +253,17 @@ static int wait_for_result(void)
         ;
     if (got == sizeof code)
         return code;
-    if (arrived) { /* it ended by the signal, and so do we */
+    if (arrived) { /* the tool was killed by the forwarded signal, so exit the same way */
         watch_signals(SIG_DFL);
         raise(arrived);
     }
-    if (got < 0) /* the connection was ended by somebody who had not read what we said */
+    if (got < 0) /* the worker closed the connection without reading the request */
         return BY_YOURSELF;
-    fputs("the process that carried this command out is gone; look whether it has done its work\n", stderr);
+    fputs("the process running this command exited unexpectedly; check whether the command took effect\n", stderr);
     return LOST;
 }
 
-/* The same, when there is somebody to ask. */
+/* Run the tool in a worker. Return its exit code, or a negative value if no worker ran it. */
 static int ask(const char *name, char **arguments, char **environment)
 {
     int code = BY_YOURSELF;
@@ -288,16 +288,16 @@ int main(int argc, char **argv, char **environment)
     int code = BY_YOURSELF;
 
     if (find_script(script, sizeof script, name, sizeof name)) {
-        fputs("this program does not find out where it is installed: is /proc mounted?\n", stderr);
+        fputs("cannot determine where this program is installed: check that /proc is mounted\n", stderr);
         return 127;
     }
-    /* Without the streams, what is opened now would take their place. */
+    /* If a standard stream is closed, the socket would get its descriptor. */
     if (has_streams() && !has_own_rules())
         code = ask(name, arguments, environment);
     if (code >= 0)
         return code;
     open_streams();
     run(script, name, argc - (argc > 0), arguments);
-    fprintf(stderr, "%s: can't be started by %s: %s\n", name, script, strerror(errno));
+    fprintf(stderr, "%s: cannot be started by %s: %s\n", name, script, strerror(errno));
     return 127;
 }

@@ -1,11 +1,11 @@
 #!/bin/sh
-# Installed under a command's name: runs it by the script `pacekeeper` that lies beside it, in the interpreter that the
-# installer has written into that script's first line.
+# Installed under a command's name. Runs the command through the adjacent script `pacekeeper`, using the interpreter
+# that the installer wrote into that script's first line.
 self=$0
 [ -L "$self" ] && self=$(readlink -f "$self")
 script=${self%/*}/pacekeeper
 read -r line <"$script" || exit 127
 case $line in
 '#!'*/python*) exec "${line#??}" -I "$script" "${self##*/}" "$@" ;;
-*) exec "$script" "${self##*/}" "$@" ;; # an installer has its own way to start an interpreter with a long path
+*) exec "$script" "${self##*/}" "$@" ;; # the installer wrote a wrapper for an interpreter with a long path
 esac
