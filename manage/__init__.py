@@ -1,22 +1,20 @@
-"""What can be asked of a cluster and done with it: the library of the shell, the tools and the console.
+"""The cluster management library that the crm shell, the command-line tools and the web console share.
 
-It takes arguments and gives values, or tells what goes on by a function that it is given; text for people is made last
-(`text`, `line`). It knows no terminal, no arguments or environment of a command, and writes to no standard stream
-(`tests/unit/manage/test_library.py`).
+Functions return values and report progress through callbacks. They never use a terminal, the standard streams, or a
+command's arguments and environment.
 
-    ground          errors, remedies, options, XML of answers, files
-    language        configuration lines, the typed objects that they stand for, and their XML
-    agents          what agents say of themselves
-    configuration   the working copy: change, check, show, commit
-    status          what the cluster is doing, computed once, rendered as text, HTML, XML or JSON
-    simulation      what it would do
-    actions         changes: to move, to stop, to fence
-    history         what it did, from logs and kept inputs
-    replication     whether the instances of promotable resources are in sync
-    drill           what each loss would lead to
-    report          all of that in one file
-    wizards         whole services from a few answers
-    importing       whole services from the files of another system
-
-`backend` is where a CIB is read from and written to: the live cluster or a file.
+- `ground`: errors, remedies, option parsing, XML output and file helpers
+- `backend`: access to the CIB of a live cluster or in a file
+- `language`: crm configuration syntax and its conversion to and from XML
+- `agents`: agent metadata and local agent runs
+- `configuration`: editing, verifying and committing a working copy
+- `status`: the cluster status as text, HTML, XML or JSON
+- `simulation`: predictions and explanations of scheduler results
+- `actions`: operations such as move, restart and fence
+- `history`: past events, from logs and saved scheduler inputs
+- `replication`: the replication state of promotable resources
+- `drill`: simulated and live failure tests
+- `report`: diagnostic archives
+- `wizards`: configurations generated from a few parameters
+- `importing`: configurations converted from keepalived and cman
 """

@@ -1,9 +1,7 @@
-"""The whole CIB, or a part of it, with marks that say what a user may do with each element: `cibadmin --show-access`.
+"""Annotate the CIB with a user's ACL permissions, for `cibadmin --show-access`.
 
-Three forms: `text` puts a line before each element for which other rights hold than for those around it; `color` writes
-each element in the colour of its rights; `namespace` puts such elements into a namespace named after them.
-
-Source: the forms of Pacemaker's cibadmin, which programs may read.
+The formats match Pacemaker's cibadmin. `text` puts a marker line before each element whose permissions differ from its
+parent's. `namespace` puts those elements in an XML namespace instead. `color` colours every element.
 """
 
 from __future__ import annotations
@@ -26,9 +24,9 @@ _NAMESPACE = "http://clusterlabs.org/ns/pacemaker/access/"
 
 
 def show_access(document: Document, subject: Subject, request: Request, form: str) -> str:
-    """Return what `request` (a query) asks for with the rights of a user marked. Raises `NotFoundError`.
+    """Return the result of a query, annotated with the user's permissions. Raises `NotFoundError`.
 
-    The lists are looked at even if they are not enabled.
+    ACLs are evaluated even if they are disabled.
     """
     view = _View(Access(document, subject), form, children=not request.no_children)
     lines = [f"<!-- ACLs as evaluated for user {subject.user} -->"]
@@ -48,7 +46,7 @@ class _View:
         self._children = children
 
     def lines(self, element: Element) -> Iterator[str]:
-        """Yield the lines of an element that stands outermost."""
+        """Yield the annotated lines of a top-level element of the result."""
         rights = NOTHING
         for above in reversed(list(element.iterancestors())):
             rights = self._access.rights(above, rights)
@@ -81,7 +79,7 @@ class _View:
         elif word != around and self._form == "namespace":
             name = f"{_PREFIX}{word}:{name}"
         elif word != around:
-            # Not the first of all: an empty line, so that the mark is seen to belong to what follows.
+            # A blank line shows that the marker belongs to the following element.
             yield from [pad] if depth else []
             yield f"{pad}vvv---[ {_LABELS[word]} ]---vvv"
         head = f"{pad}{before}<{name}{opening}{declared}"
@@ -96,5 +94,5 @@ class _View:
 
 
 def _start_tag(element: Element) -> str:
-    """Return the attributes of an element as its start tag has them, with the blank before them."""
+    """Return an element's attributes as serialised in its start tag, with a leading space."""
     return serialise(shell_of(element)).decode().removeprefix(f"<{name_of(element)}").removesuffix("/>")

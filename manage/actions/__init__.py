@@ -1,5 +1,5 @@
-"""What is done to resources and nodes: moved, restarted, traced, removed, waited for.
+"""Administrative operations on resources and nodes, such as move, restart, cleanup and fencing.
 
-Functions take a backend, or a working copy that they change, and plain arguments; they return what they did. What goes
-on meanwhile is told by values to a function that the caller gives. They write to the cluster and to files of its nodes.
+Functions take a backend or a working copy, and report progress through a callback. They can change both the CIB and
+files on the nodes.
 """

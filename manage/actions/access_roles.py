@@ -1,7 +1,7 @@
-"""Three ready roles for access lists, and who has which: what an administrator needs before he writes lists himself.
+"""The three predefined ACL roles and their assignment to users.
 
-`look` reads everything. `operate` also starts, stops, restarts and moves resources, forgets their failures, and puts
-nodes into standby and back; the configuration is not his otherwise, and he can't fence. `all` may do everything.
+`look` is read-only. `operate` can also start, stop, restart, move and clean up resources and switch standby, but cannot
+fence or make other configuration changes. `all` has full access.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from manage.language.objects import AclTarget, Permission, Role
 
 LOOK, OPERATE, ALL = "look", "operate", "all"
 NOTHING, OWN = "nothing", "own"
-"""What somebody has who has none of them: no list at all, or one that somebody has written for him."""
+"""Pseudo-roles for a user who has no ACL, and for a user who has a custom ACL."""
 WORDS = {
     LOOK: "may look at everything, and change nothing",
     OPERATE: "may start, stop and move resources, forget failures, and put nodes into standby",
@@ -24,9 +24,9 @@ WORDS = {
     OWN: "may do what lists say that were written by hand",
     NOTHING: "may do nothing: no list names this user",
 }
-"""What each of them means, behind a name."""
+"""The description of each role, phrased to follow a user name."""
 _PREFIX = "console-"
-"""Before the id of a role, which may be changed afterwards: then it is given as it is."""
+"""The prefix of the role IDs in the CIB. An existing role is reused even if it has been edited."""
 _READ_ALL = Permission("read", xpath="/cib")
 ROLES = {
     LOOK: (_READ_ALL,),
@@ -39,11 +39,11 @@ ROLES = {
     ),
     ALL: (Permission("write", xpath="/cib"),),
 }
-"""Role and permissions."""
+"""The permissions of each predefined role."""
 
 
 def give_role(copy: WorkingCopy, user: str, role: str) -> None:
-    """Let a user have one of ROLES, and none beside it."""
+    """Assign one of `ROLES` to a user, replacing the user's other roles."""
     identifier = _PREFIX + role
     if copy.find(identifier) is None:
         copy.put(Role(identifier, ROLES[role]))
@@ -51,7 +51,7 @@ def give_role(copy: WorkingCopy, user: str, role: str) -> None:
 
 
 def take_lists_away(copy: WorkingCopy, user: str) -> None:
-    """Let no list name a user any more. Raises ActionError where none does."""
+    """Remove a user's ACL entry. Raises ActionError if there is none."""
     found = [each for each in copy.objects() if each.tag == "acl_target" and each.get("id") == user]
     if not found:
         raise ActionError(exit_codes.NO_SUCH, f"no access list names '{user}'")
@@ -61,7 +61,7 @@ def take_lists_away(copy: WorkingCopy, user: str) -> None:
 
 
 def role_of(document: Document, subject: Subject) -> str:
-    """Which of ROLES a user's lists amount to; `nothing` where he has none, `own` where they say something else."""
+    """Return the predefined role that matches a user's ACLs, `nothing` for no ACLs, or `own` for custom ones."""
     found = set(permissions_of(document, subject))
     if not found:
         return NOTHING

@@ -1,4 +1,4 @@
-"""Asking every fencing device from every member whether it would work, and what it means if one does not."""
+"""Test every fence device from every member without fencing a node, and evaluate the results."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from stonith.device import is_same_node
 from stonith.messages import DeviceAnswer
 
 _QUESTIONS_OF_A_RESET = 5
-"""An agent looks, switches off, looks, switches on and looks; that of IPMI logs in for each."""
+"""A reboot takes five device requests: status, off, status, on, status. The IPMI agent logs in for each."""
 
 
 class WatchdogAnswer(Struct, frozen=True):
@@ -35,38 +35,38 @@ class WatchdogAnswer(Struct, frozen=True):
 
 
 class FencingTest(Struct, frozen=True):
-    """What came of it."""
+    """The results of a cluster-wide test of the fence devices."""
 
     answers: dict[str, tuple[DeviceAnswer, ...]]
-    """By the member that asked."""
+    """The device results, keyed by the member that ran the test."""
     unasked: dict[str, str]
-    """Members that could not ask, each with the reason."""
+    """The error for each member that could not run the test."""
     out_of_reach: list[str]
-    """Nodes that nothing can fence."""
+    """Nodes that no device or watchdog can fence."""
     of_no_use: list[str]
-    """Devices that answer, and reach no node."""
+    """Devices that respond but cannot fence any node."""
     stopped: list[str]
     """Devices that are not used, since their target-role is Stopped."""
     checked_at: int = 0
     """When the oldest of the members' tests ended, in seconds since the epoch."""
     watchdogs: dict[str, WatchdogAnswer] = field(default_factory=dict)
-    """By node that uses watchdog fencing. Empty in a stored result."""
+    """The result for each node that uses watchdog fencing. Empty in a stored result."""
     unknown: list[str] = field(default_factory=list)
     """Nodes that depend on a watchdog that could not be checked."""
 
     @property
     def failed(self) -> int:
-        """How many answers are bad."""
+        """The number of failed device checks."""
         return sum(not answer.ok for told in self.answers.values() for answer in told)
 
     @property
     def bad_answers(self) -> list[str]:
-        """A sentence for each thing that is wrong with a device, wherever it was noticed."""
+        """One message for each device problem, whichever members detected it."""
         return [trouble.sentence for trouble in troubles(self.answers)]
 
     @property
     def consequences(self) -> list[str]:
-        """What the answers mean for the cluster, the worst first."""
+        """Messages that describe the impact of the results on the cluster, most severe first."""
         told = [f"nothing can fence {node}: when it is lost, its services stay down" for node in self.out_of_reach]
         told += [each.text for each in self.watchdogs.values() if each.ok is False]
         told += [f"it is unknown whether {node} can be fenced: {self.watchdogs[node].text}" for node in self.unknown]
@@ -77,7 +77,7 @@ class FencingTest(Struct, frozen=True):
 
     @property
     def is_good(self) -> bool:
-        """Whether every node could be fenced by all that is configured for it."""
+        """Whether every node can be fenced and all configured devices and watchdogs passed."""
         unarmed = any(each.ok is False for each in self.watchdogs.values())
         return not (self.failed or self.unasked or self.out_of_reach or self.of_no_use or self.unknown or unarmed)
 
@@ -85,10 +85,10 @@ class FencingTest(Struct, frozen=True):
 def ask_all_devices(
     backend: Backend, tell: Callable[[str], None] = lambda member: None, *, last: bool = False
 ) -> FencingTest:
-    """Let one member after the other ask its devices, since most take one session at a time. `tell` hears who asks.
+    """Test the fence devices from one member at a time, because most devices allow only one session.
 
-    `last`: ask no device; what came of it the last time. Raises BackendError, and Failure if the cluster has
-    neither a device nor watchdog fencing.
+    The callback receives each member's name. With `last`, return the stored results instead of contacting the devices.
+    Raises BackendError, and Failure if the cluster has neither a device nor watchdog fencing.
     """
     client = backend.client()
     document = backend.parsed()
@@ -147,7 +147,7 @@ def _ask_watchdogs(client: Client, document: Document, nodes: list[str]) -> dict
 
 
 def too_slow(found: FencingTest, document: Document) -> Iterator[str]:
-    """A sentence for each device that answers, but at a pace at which a reset may not end in its time."""
+    """Yield a warning for each device that responds so slowly that a reboot may time out."""
     options = cluster_options(document)
     if options.values.get("fencing-action", "reboot").lower() != "reboot":
         return
@@ -164,7 +164,7 @@ def too_slow(found: FencingTest, document: Document) -> Iterator[str]:
 
 
 def _put_right(answer: DeviceAnswer, asked_at: int, fenced: list[FenceRecord]) -> DeviceAnswer:
-    """A device that has fenced since it gave a bad answer works."""
+    """Mark a failed check as passed if the device has fenced successfully since the check."""
     works = any(
         each.completed_at > asked_at
         and answer.device in each.device.split(",")
@@ -175,7 +175,7 @@ def _put_right(answer: DeviceAnswer, asked_at: int, fenced: list[FenceRecord]) -
 
 
 def last_test(backend: Backend) -> FencingTest | None:
-    """What the last test found, be it the daily one; None where there was none that could be told of."""
+    """Return the results of the latest manual or daily fencing test, or None if none are available."""
     try:
         found = ask_all_devices(backend, last=True)
     except Failure:
@@ -184,7 +184,7 @@ def last_test(backend: Backend) -> FencingTest | None:
 
 
 def known_node(backend: Backend, name: str) -> str:
-    """A node as the configuration spells it. Raises Failure where there is none of that name."""
+    """Return a node's name as spelled in the configuration. Raises Failure if the node is unknown."""
     known = fenceable_nodes(backend.parsed())
     found = next((each for each in known if is_same_node(each, name)), None)
     if found is None:

@@ -1,4 +1,4 @@
-"""Constraints that concern a resource, as crm_resource -a and -A list them."""
+"""List the constraints of a resource in the format of `crm_resource -a` and `-A`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from manage.ground.envelope import XmlTag
 
 
 class _Entry(Struct, frozen=True):
-    """A constraint, and what is listed below the resource at its other end."""
+    """One constraint in the listing, in both text and XML form."""
 
     text: str
     tag: str
@@ -20,24 +20,24 @@ class _Entry(Struct, frozen=True):
 
 
 class _List(Struct, frozen=True):
-    """A title and the entries under it."""
+    """A titled section of the listing. Each entry can have nested sections."""
 
     title: str
     entries: list[tuple[_Entry, list[_List]]] = field(default_factory=list)
 
 
 def listing(copy: WorkingCopy, name: str, recursive: bool) -> str:
-    """Locations of the resource, what is colocated with it, and what it is colocated with, as text."""
+    """Return a text listing of a resource's location and colocation constraints."""
     return "".join(f"{line}\n" for line in _lines(_lists(copy, name, recursive), 0))
 
 
 def add_listing(below: XmlTag, copy: WorkingCopy, name: str, recursive: bool) -> None:
-    """The same as XML, all constraints side by side."""
+    """Add a resource's location and colocation constraints to an XML element, as a flat list."""
     _add(below, _lists(copy, name, recursive))
 
 
 def _lists(copy: WorkingCopy, name: str, recursive: bool) -> list[_List]:
-    # Resources that were walked through are marked for good: a second way to one of them is told as a loop.
+    # Visited resources stay marked, so a second path to the same resource is reported as a loop.
     found = [
         _locations(copy, name),
         _colocations(copy, name, True, recursive, {name}),
@@ -71,7 +71,7 @@ def _colocations(copy: WorkingCopy, name: str, dependents: bool, recursive: bool
 
 
 def _colocated(copy: WorkingCopy, name: str, dependents: bool) -> list[tuple[Element, str]]:
-    """Colocations with the resource at one end and the other end's resource, by its name."""
+    """Return each colocation of a resource together with the other resource's name, sorted by that name."""
     mine, theirs = ("with-rsc", "rsc") if dependents else ("rsc", "with-rsc")
     found = [
         (element, element.get(theirs, ""))

@@ -1,4 +1,4 @@
-"""Changing the configuration of a backend by a function on its working copy."""
+"""Read, modify and commit the configuration, retrying on conflicts."""
 
 from __future__ import annotations
 
@@ -13,20 +13,20 @@ from manage.language.objects import AttributeSet, Pair, Properties
 
 Result = TypeVar("Result")
 ATTEMPTS = 100
-"""In each of them somebody else has got his change in."""
+"""The maximum number of commit attempts. Each conflict means that another writer made progress."""
 
 
 class ActionError(BackendError):
-    """What was asked cannot be done. `rc` is the tool's exit code."""
+    """A requested action cannot be performed. `rc` is the tool's exit code."""
 
 
 def read_copy(backend: Backend) -> WorkingCopy:
-    """A working copy of the configuration in force. Raises BackendError."""
+    """Return a working copy of the current configuration. Raises BackendError."""
     return WorkingCopy(read_cib(backend))
 
 
 def set_property(backend: Backend, name: str, value: str, force: bool = False) -> None:
-    """Let an option of the whole cluster have a value. Raises as `edit`."""
+    """Set a cluster property. Raises the same errors as `edit`."""
     content = AttributeSet("property", pairs=(Pair(name, value),))
 
     def change(copy: WorkingCopy) -> None:
@@ -38,9 +38,10 @@ def set_property(backend: Backend, name: str, value: str, force: bool = False) -
 def edit(
     backend: Backend, change: Callable[[WorkingCopy], Result], force: bool = False, *, with_status: bool = True
 ) -> Result:
-    """Read, change, write as one patch. Raises BackendError, ActionError, LanguageError; then nothing changed.
+    """Apply `change` to a fresh working copy and commit the result as one patch.
 
-    Where others change the same objects meanwhile, it is done again on top of theirs: scripts set many options at once.
+    If a concurrent writer changed the same objects, start again, because scripts often set many options in parallel.
+    Raises BackendError, ActionError or LanguageError without changing anything.
     """
     attempts = ATTEMPTS
     while True:

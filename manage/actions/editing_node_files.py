@@ -1,4 +1,4 @@
-"""Changing a text file on several nodes: what each has of its own in it stays."""
+"""Edit a text file on several nodes, preserving each node's local differences."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _READ = 'stat -c %a "$1" && cat "$1"'
 
 
 def change_file(nodes: Sequence[str], path: str, change: Callable[[str], str]) -> dict[str, str]:
-    """Let `change` make the new text of the one that is there. Returns what went wrong, by node."""
+    """Apply `change` to the file's content on each node. Return the error messages by node."""
     problems = {}
     for ran in run_on(nodes, ["sh", "-c", _READ, "sh", path], _TIMEOUT_S):
         if ran.code:

@@ -16,7 +16,7 @@ from manage.backend import Backend, BackendError
 
 
 def failcounts_of(data: Document | bytes, resource: str = "", node: str = "") -> list[tuple[str, str, str]]:
-    """(node, attribute, value) for every count of the resource and of what is in it (on the node, if one is named)."""
+    """Return (node, attribute, value) for each fail count of a resource and its children, optionally on one node."""
     document = Document.of(data)
     meant = {resource, *primitives_within(document, resource), *bundle_parts(document).get(resource, ())}
     found = []
@@ -36,9 +36,9 @@ def failcounts_of(data: Document | bytes, resource: str = "", node: str = "") ->
 
 
 def set_failcount(backend: Backend, resource: str, node: str, value: str, operation: list[str]) -> None:
-    """Let the failures of a resource on a node count for so much: of the operation (and interval) named, else of all.
+    """Set a resource's fail count on a node. Raises ActionError.
 
-    Raises ActionError.
+    `operation` optionally holds an operation name and interval. If it is empty, the total count is set.
     """
     if not (is_number(value) or value == "INFINITY"):
         raise ActionError(exit_codes.INVALID_PARAMETER, f"'{value}' is not a count: expected a number or INFINITY")
@@ -75,7 +75,7 @@ def _forget(backend: Backend, node: str, name: str) -> None:
 
 
 def delete_failcount(backend: Backend, resource: str, node: str, operation: str = "", interval_ms: int = -1) -> None:
-    """Forget failures: on the live cluster by a cleanup, in a file or a dry run by removing the attributes."""
+    """Clear fail counts. A live cluster runs a cleanup; in a file or dry run, the attributes are removed."""
     if backend.live and not backend.is_dry_run:
         try:
             backend.client().cleanup(resource, node, operation, interval_ms)

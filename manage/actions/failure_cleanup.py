@@ -1,4 +1,4 @@
-"""Forgetting the failures of a resource, on the running cluster and in the status that a file has."""
+"""Clear the failures of a resource, in a live cluster or in a CIB file."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from manage.status.reader import read_status
 
 
 def forget_failures(backend: Backend, resource: str, node: str = "") -> None:
-    """Let the failures of a resource (on one node, else on all) count no more. Raises ActionError, BackendError.
+    """Clear a resource's failures on one node or on all nodes. Raises ActionError or BackendError.
 
-    A running cluster then looks anew where it runs; it waits for what is under way there. In a file the status is as if
-    what failed had not been tried.
+    A live cluster waits for operations in flight and then probes the resource again. In a file, the failed operations
+    are removed from the status section.
     """
     copy = read_copy(backend)
     check_resource(copy, resource)
@@ -51,7 +51,7 @@ def _forget_in_status(backend: Backend, cib: Element, resource: str, node: str) 
 
 
 def _counts(state: Element, names: set[str]) -> list[Element]:
-    """The attributes that count the failures of these resources on a node."""
+    """Return a node's fail-count and last-failure attributes for the given resources."""
     return [
         each
         for each in descendants(state)
@@ -62,7 +62,7 @@ def _counts(state: Element, names: set[str]) -> list[Element]:
 
 
 def _failed(state: Element, names: set[str]) -> list[Element]:
-    """The failures that the histories of these resources have, each with the entry of the same operation."""
+    """Return all history entries on a node that belong to failed operations of the given resources."""
     found = []
     for history in descendants(state):
         if history.tag == "lrm_resource" and base_name(history.get("id", "")) in names:

@@ -1,4 +1,4 @@
-"""What a machine could be fenced with, as far as its own files tell. No network is asked, and no device touched."""
+"""Suggest fence agents for this machine from /sys and /dev, without contacting any device or network."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from pathlib import Path
 from msgspec import Struct
 
 _BOARDS = ("dev/ipmi0", "dev/ipmi/0", "dev/ipmidev/0")
-"""What the kernel has for a management board."""
+"""The device files that indicate a BMC."""
 _BOARD_OF = (("Dell", "fence_idrac"), ("HPE", "fence_ilo5"), ("HP", "fence_ilo4"), ("LENOVO", "fence_imm"))
 _AZURE = "7783-7084-3265-9085-8269-3286-77"
-"""The tag that every machine of Azure has; others of Hyper-V have none."""
+"""The chassis asset tag that distinguishes Azure machines from other Hyper-V guests."""
 _MACHINES = (
     ("sys_vendor", "Amazon EC2", "a machine of Amazon's cloud", ("fence_aws",)),
     ("sys_vendor", "Google", "a machine of Google's cloud", ("fence_gce",)),
@@ -24,27 +24,27 @@ _MACHINES = (
     ("sys_vendor", "Xen", "a virtual machine of Xen", ("fence_xenapi",)),
     ("sys_vendor", "QEMU", "a virtual machine of QEMU or KVM", ("fence_virsh", "fence_pve")),
 )
-"""By which text the firmware tells what a machine is, and the agents that switch such machines."""
+"""For each platform: the DMI field and prefix that identify it, a description, and its fence agents."""
 _WIZARDS = {"fence_aws": "aws-fencing", "fence_gce": "gcp-fencing", "fence_azure_arm": "azure-fencing"}
 _SHARED = ("-iscsi-", "-fc-", "-fc0x", "-sas-exp")
 
 
 class SuitableAgent(Struct, frozen=True):
-    """An agent that could fence machines like this one."""
+    """A fence agent that suits this machine, with the reason for the suggestion."""
 
     agent: str
     why: str
     values: tuple[tuple[str, str], ...] = ()
-    """Parameters that are known already."""
+    """Parameter values that were detected."""
 
     @property
     def wizard(self) -> str:
-        """The one that knows what this agent needs; empty: none."""
+        """The name of the wizard that configures this agent, or an empty string."""
         return _WIZARDS.get(self.agent, "")
 
 
 def choices(root: Path = Path("/")) -> list[SuitableAgent]:
-    """What speaks for which agent, the surest first; `root` is where the machine's files are."""
+    """Return the fence agents that suit this machine, best match first. `root` is the filesystem root."""
     return [*_boards(root), *_machines(root), *_disks(root)]
 
 
@@ -65,7 +65,7 @@ def _machines(root: Path) -> Iterator[SuitableAgent]:
 
 
 def _disks(root: Path) -> Iterator[SuitableAgent]:
-    """Whole disks that come over a network: other machines may have them too."""
+    """Suggest SBD for each whole disk on iSCSI, Fibre Channel or a SAS expander, since it may be shared."""
     try:
         names = sorted(each.name for each in (root / "dev/disk/by-path").iterdir())
     except OSError:
@@ -77,7 +77,7 @@ def _disks(root: Path) -> Iterator[SuitableAgent]:
 
 
 def _firmware(root: Path, field: str) -> str:
-    """A text that the firmware has of the machine; empty where there is none."""
+    """Return a DMI field of this machine, or an empty string if it cannot be read."""
     try:
         return (root / "sys/class/dmi/id" / field).read_text(errors="replace").strip()
     except OSError:

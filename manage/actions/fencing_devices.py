@@ -1,4 +1,4 @@
-"""Fencing devices made of an agent and a few answers, and asked by this node before they are configured."""
+"""Build fence device definitions from user input, and test them locally before they are configured."""
 
 from __future__ import annotations
 
@@ -18,24 +18,24 @@ from stonith.hosts import format_host_map
 from stonith.messages import DeviceAnswer
 
 USUAL = ("ip", "username", "password")
-"""Asked for where an agent takes them, though hardly one says that it needs them."""
+"""Parameters to prompt for whenever an agent supports them, although few agents mark them as required."""
 PLUG = "plug"
 MONITOR = "op monitor interval=5min timeout=60s"
 
 
 class WrongValue(ValueError):
-    """A word that says nothing about a device."""
+    """A fence device argument is malformed, or names an unknown parameter or node."""
 
 
 class Given(Struct):
-    """What was said: for all nodes, and for one."""
+    """The device parameters that the user supplied, for all nodes and for individual nodes."""
 
     common: dict[str, str]
     own: dict[str, dict[str, str]]
-    """By node."""
+    """Node-specific parameters, by node name."""
 
     def value(self, node: str, name: str) -> str:
-        """What holds for a node; empty: nothing was said."""
+        """Return a parameter's value for a node, or an empty string if it is unset."""
         return self.own.get(node, {}).get(name) or self.common.get(name, "")
 
 
@@ -61,7 +61,7 @@ def parse(words: Sequence[str], nodes: Sequence[str], metadata: AgentMetadata) -
 
 
 class OpenParameter(Struct, frozen=True):
-    """Something that nobody has said yet. `node`: for which one; empty: for all."""
+    """A device parameter that has no value yet. `node` is empty if the parameter applies to all nodes."""
 
     name: str
     node: str
@@ -70,7 +70,7 @@ class OpenParameter(Struct, frozen=True):
 
 
 def questions(metadata: AgentMetadata, nodes: Sequence[str], given: Given) -> list[OpenParameter]:
-    """What is still to be said, in the order in which a person knows it."""
+    """Return the parameters that the user still has to supply, with address and credentials first."""
     own_address = belongs_to_one_machine(metadata)
     found: list[OpenParameter] = []
     for parameter in sorted(metadata.parameters, key=_rank):
@@ -100,7 +100,7 @@ def _rank(parameter: AgentParameter) -> int:
 
 
 def devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: Given) -> list[Device]:
-    """One device for each node where each has a board of its own, else one for all."""
+    """Return one device per node if the agent controls a BMC, otherwise one device for all nodes."""
     if belongs_to_one_machine(metadata):
         return [
             Device(f"fence-{node}", agent, {**given.common, **given.own.get(node, {}), "pcmk_host_list": node})
@@ -115,14 +115,14 @@ def devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: Gi
 
 
 def try_out(made: Sequence[Device], nodes: Sequence[str]) -> list[DeviceAnswer]:
-    """Ask the devices from here, as the cluster will: whether they are there, and how each node is."""
+    """Check from this node that the devices respond and can report each node's power status."""
     checkup = Checkup(DevicesChanged(tuple(made)), "", nodes, ())
     run_locally(checkup)
     return list(checkup.answers.values())
 
 
 def lines(made: Sequence[Device]) -> list[str]:
-    """The configuration: the devices, and fencing switched on."""
+    """Return the crm lines that define the devices and enable fencing."""
     return [*(_line(device.id, device.agent, device.parameters) for device in made), "property stonith-enabled=true"]
 
 

@@ -1,4 +1,4 @@
-"""Having a node fenced at once, and hearing what came of it even where the node that decides is the one that goes."""
+"""Fence a node on request and report the result, even if the target is the DC."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from manage.backend import Backend
 from stonith.device import FenceAction
 
 _OUTCOME_S = 180
-"""How long a device may go on after the node is gone,"""
+"""How long to wait for the device to finish after the DC is lost."""
 _LOOK_S = 0.5
-"""and how often it is looked whether it has ended."""
+"""The polling interval."""
 _CLOCK_SKEW_S = 5
 """The tolerance for another node's timestamps. Older records may arrive late, and confirm nothing."""
 _NOTICED_S = 300
-"""Longer than any deadtime: then the others know that it is gone."""
+"""How long to wait for the other nodes to detect the loss. It exceeds any deadtime."""
 
 
 def request_fencing(client: Client, target: str, action: FenceAction = "reboot", timeout_ms: int = 60_000) -> str:
@@ -71,7 +71,7 @@ def fence_now(backend: Backend, target: str, wait_until_idle: Callable[[], None]
 
 
 def _wait_for_another_view(client: Client, view: int) -> None:
-    """Before that the cluster has nothing to do on account of it, and seems to be at rest."""
+    """Wait for a membership change. Until then, the cluster appears idle because recovery has not begun."""
     until = time.monotonic() + _NOTICED_S
     while client.state().view == view and time.monotonic() < until:
         time.sleep(_LOOK_S)

@@ -1,9 +1,7 @@
-"""What runs on the node that it prefers, and what does not: the classic Heartbeat's local and foreign resources.
+"""Classic Heartbeat's local and foreign resources, for hb_standby(1) and hb_takeover(1).
 
-A node can give away, or take over, the ones or the others. What moves prefers its new node and is not kept from its old
-one, so that it comes back when the new one dies.
-
-Source: the manual pages hb_standby(1) and hb_takeover(1).
+A resource is local on its preferred (home) node and foreign elsewhere. A moved resource gets a preference for its new
+node instead of a ban from the old one, so that it can still fail over.
 """
 
 from __future__ import annotations
@@ -25,24 +23,24 @@ Share = Literal["all", "local", "foreign"]
 
 
 class Placed(Struct, frozen=True):
-    """A resource or group, where it runs (empty: nowhere), and the node that it prefers (empty: none)."""
+    """A primitive or group with its current node and its preferred node. Either name may be empty."""
 
     resource: str
     node: str
     home: str
 
     def is_of(self, share: Share) -> bool:
-        """Whether it belongs to this share of the node where it runs."""
+        """Return whether the resource belongs to the given class (all, local or foreign) on its current node."""
         return share == "all" or (self.node == self.home) == (share == "local")
 
 
 def placed(copy: WorkingCopy) -> list[Placed]:
-    """All that runs on one node at a time, in the order of the configuration."""
+    """Return the placement of each top-level primitive and group, in configuration order."""
     return _placed(copy, read_status(copy.document))
 
 
 def give_away(copy: WorkingCopy, share: Share, here: str) -> list[str]:
-    """Have this node's resources run on another; returns their names. Raises ActionError where no other is there."""
+    """Move this node's resources away and return their names. Raises ActionError if no other node is available."""
     status = read_status(copy.document)
     leaving = [each for each in _placed(copy, status) if each.node == here and each.is_of(share)]
     others = _ready(status)
@@ -55,7 +53,7 @@ def give_away(copy: WorkingCopy, share: Share, here: str) -> list[str]:
 
 
 def take_over(copy: WorkingCopy, share: Share, here: str) -> list[str]:
-    """Have the others' resources run on this node; returns their names. Raises ActionError where it can't run any."""
+    """Move other nodes' resources here and return their names. Raises ActionError if this node is unavailable."""
     status = read_status(copy.document)
     coming = [each for each in _placed(copy, status) if each.node not in ("", here) and each.is_of(share)]
     if coming and here not in _ready(status):
@@ -66,7 +64,7 @@ def take_over(copy: WorkingCopy, share: Share, here: str) -> list[str]:
 
 
 def held(copy: WorkingCopy, here: str) -> Literal["all", "local", "foreign", "none"]:
-    """Which share of the cluster's resources this node has."""
+    """Return whether this node runs all resources, the local ones, the foreign ones or none."""
     status = read_status(copy.document)
     running = [each for each in _placed(copy, status) if each.node]
     ready = _ready(status)
@@ -89,7 +87,7 @@ def _placed(copy: WorkingCopy, status: ClusterStatus) -> list[Placed]:
 
 
 def _homes(copy: WorkingCopy) -> dict[str, str]:
-    """The node that each resource prefers by a constraint of the configuration; moves are none."""
+    """Return each resource's preferred node by its location constraints, ignoring those created by a move."""
     best: dict[str, tuple[int, str]] = {}
     for section in children(copy.root):
         for element in children(section) if section.tag == "constraints" else []:
@@ -108,6 +106,6 @@ def _score(element: Element) -> int:
 
 
 def _ready(status: ClusterStatus) -> list[str]:
-    """Nodes that can run something, sorted."""
+    """Return the sorted names of the nodes that can run resources."""
     hosts = (node for node in status.nodes if node.kind != "guest")
     return sorted(node.name for node in hosts if node.online and not node.standby and not node.maintenance)

@@ -1,7 +1,7 @@
-"""A new key for the messages between the nodes, on all members, while everything goes on.
+"""Rotate the cluster's messaging key without downtime.
 
-Three changes, each made on all members before the next one: add the key, seal with it, drop the others. At any moment
-all have every key with which anybody seals. Wherever this ends, doing it again makes a new key and drops all others.
+Each of three steps completes on all members before the next begins: add the new key, send with it, and remove the old
+keys. Every member therefore always has every key in use. An interrupted rotation can simply be repeated.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ AGAIN = "all nodes still hear each other; enter it again when that is mended"
 
 
 def rotate_key(client: Client, tell: Callable[[str], None]) -> tuple[str, ...]:
-    """Returns the configured nodes that were off and have only the old key. Raises ClientError."""
+    """Rotate the key on all members. Return the offline nodes, which have only the old key. Raises ClientError."""
     members = _keys(client.change_files(None, trial=True))
     number = free_number(members.values())
     if number is None:
@@ -44,7 +44,7 @@ def rotate_key(client: Client, tell: Callable[[str], None]) -> tuple[str, ...]:
 
 
 def free_number(members: Iterable[Keys]) -> int | None:
-    """The number after the newest key that no member uses; None where all are taken."""
+    """Return the next key number that no member uses, or None if all numbers are taken."""
     used = {key.number for keys in members for key in keys.keys}
     newest = max(keys.sealing for keys in members)
     in_turn = [(newest + step) % KEY_ID_MAX + 1 for step in range(KEY_ID_MAX)]
@@ -52,7 +52,7 @@ def free_number(members: Iterable[Keys]) -> int | None:
 
 
 def _drop_unused(client: Client, members: dict[str, Keys]) -> None:
-    """What attempts that were broken off have left fills the file."""
+    """Remove the keys that interrupted rotations left behind, to free their numbers."""
     sealing = next(iter(members.values())).sealing
     _everywhere(client.change_files(SealWith(sealing)))
     _everywhere(client.change_files(DropKeys(sealing)))
@@ -64,7 +64,7 @@ def _keys(answer: FilesChanged) -> dict[str, Keys]:
 
 
 def _everywhere(answer: FilesChanged) -> tuple[str, ...]:
-    """The nodes that are off. Raises ClientError where a member did not do it."""
+    """Raise ClientError if the change failed on any member. Otherwise return the offline nodes."""
     if answer.problems:
         raise ClientError(exit_codes.ERROR, f"not every node could change its keys; {AGAIN}", answer.problems)
     return answer.off

@@ -1,4 +1,4 @@
-"""What the status still keeps under the name of a resource or node that the configuration has no more."""
+"""Resolve the resources and nodes to clean up, including deleted ones that remain in the status section."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _WHOLES = ("group", "clone", "master")
 
 
 def check_resource(copy: WorkingCopy, name: str) -> None:
-    """Accept a resource that is configured, or that the status still knows. Raises ActionError."""
+    """Raise ActionError unless the resource is configured or still appears in the status section."""
     try:
         find_resource(copy, name)
     except ActionError as error:
@@ -33,9 +33,9 @@ def check_resource(copy: WorkingCopy, name: str) -> None:
 
 
 def cleaned_with(copy: WorkingCopy, name: str) -> str:
-    """What is cleaned up for a name unless that is forced: the group or clone that it is in, as with Pacemaker.
+    """Return the outermost group or clone of a resource, which an unforced cleanup covers as in Pacemaker.
 
-    A member's failure often has its cause in another one. A bundle's containers are not looked at for what runs inside.
+    One member's failure is often caused by another member. A cleanup does not extend to an enclosing bundle.
     """
     element = copy.find(base_name(name))
     while element is not None and (parent := parent_of(element)) is not None and parent.tag in _WHOLES:
@@ -44,7 +44,10 @@ def cleaned_with(copy: WorkingCopy, name: str) -> str:
 
 
 def clean_up(copy: WorkingCopy, name: str, ask: Callable[[str], Done], *, alone: bool) -> tuple[str, Done]:
-    """Have `ask` clean up the whole, or the member where access lists allow no more; says which. Raises ClientError."""
+    """Clean up a resource's group or clone by calling `ask`, or only the resource if ACLs deny that.
+
+    Return the name that was cleaned up and the reply. Raises ClientError.
+    """
     whole = name if alone else cleaned_with(copy, name)
     try:
         return whole, ask(whole)
@@ -55,15 +58,12 @@ def clean_up(copy: WorkingCopy, name: str, ask: Callable[[str], Done], *, alone:
 
 
 def resources_left(copy: WorkingCopy) -> set[str]:
-    """The resources that the status knows, by their names without the numbers of instances."""
+    """Return the resources in the status section, without clone instance numbers."""
     return {base_name(each) for state in _states(copy) for each in _resources_in(state)}
 
 
 def known_node(copy: WorkingCopy, name: str) -> str:
-    """The name of a node that is configured or that the status still knows, given in any case or by its id.
-
-    Raises ActionError.
-    """
+    """Resolve a node ID or case-insensitive name, using both configuration and status. Raises ActionError."""
     if copy.find_node(name) is None:
         names = [*copy.all_node_names(), *(state.get("uname", "") for state in _states(copy))]
         if alike := [each for each in names if each.lower() == name.lower()]:
@@ -72,7 +72,7 @@ def known_node(copy: WorkingCopy, name: str) -> str:
 
 
 def remove_node_everywhere(backend: Backend, name: str, force: bool = False) -> None:
-    """Take a node out of the configuration and the status, or only out of the one that has it. Raises ActionError."""
+    """Remove a node from the configuration and the status, wherever it appears. Raises ActionError."""
     copy = read_copy(backend)
     left = any(name in (state.get("uname"), state.get("id")) for state in _states(copy))
     try:
@@ -91,7 +91,7 @@ def _states(copy: WorkingCopy) -> list[Element]:
 
 
 def _resources_in(state: Element) -> list[str]:
-    """The names that histories, fail counts and promotion scores are kept under."""
+    """Return the resource names in a node's operation history, fail counts and promotion scores."""
     found: list[str] = []
     for each in descendants(state):
         name = each.get("name", "")

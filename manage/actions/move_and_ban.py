@@ -1,4 +1,4 @@
-"""Letting a resource run elsewhere, and taking the constraint back that did it once that changes nothing any more."""
+"""Move or ban a resource, and remove the constraint afterwards if it is no longer needed."""
 
 from __future__ import annotations
 
@@ -25,25 +25,25 @@ from pengine.unpack import unpack
 
 
 class Constrained(Struct, frozen=True):
-    """A constraint was made for a resource."""
+    """The result of a move or ban: the constraint that was created for the resource."""
 
     resource: str
     constraint: str
     left: str = ""
-    """The node that it was moved away from, where none was named for it to go to."""
+    """The node that the resource was moved away from, if no destination was given."""
     end: str = ""
-    """When it ends by itself, if it does."""
+    """The constraint's expiry time, or an empty string."""
     whole: str = ""
-    """Says so where it is about the clone that the resource is in."""
+    """A notice for the user if the constraint applies to the enclosing clone."""
 
     @property
     def remedy(self) -> Remedy:
-        """What removes the constraint."""
+        """The advice for removing the constraint."""
         return remedy(CLEARING, self.resource, text="{} removes it")
 
     @property
     def text(self) -> str:
-        """For people."""
+        """A message that describes the constraint and how to remove it."""
         if self.left:
             end = f"{self.end}, or " if self.end else ""
             effect = f"'{self.resource}' cannot run on {self.left} until {end}"
@@ -53,21 +53,21 @@ class Constrained(Struct, frozen=True):
 
 
 class Relocated(Struct, frozen=True):
-    """Where a resource that was moved runs now, and whether the constraint had to stay for that."""
+    """The result of a completed move: the resource's nodes, and whether a constraint had to be kept."""
 
     resource: str
     nodes: tuple[str, ...]
     is_held: bool
     is_preferred: bool = False
-    """A preference for its node is there instead of the ban from its former one."""
+    """Whether the ban from the old node was replaced by a preference for the new node."""
     is_there: bool = True
-    """Whether it is where it was to go; else the constraint is gone."""
+    """Whether the resource reached its destination. If not, the constraint was removed."""
 
 
 def move(copy: WorkingCopy, resource: str, node: str = "", end: str = "", *, force: bool = False) -> Constrained:
-    """Let a resource run on a node, or away from where it is. `end`: see `prefer`. Raises ActionError.
+    """Move a resource to `node`, or away from its current node. Raises ActionError.
 
-    With `force` also where it runs there already, so that it stays.
+    `end` is the constraint's expiry time. `force` creates the constraint even if the resource already runs on `node`.
     """
     name = find_resource(copy, resource).get("id", "")
     here = placed_on(copy.cib, name)
@@ -80,9 +80,9 @@ def move(copy: WorkingCopy, resource: str, node: str = "", end: str = "", *, for
 
 
 def check_move(copy: WorkingCopy, moved: Constrained, node: str) -> None:
-    """Refuse a move that would not let the resource run on the node, or where none is named on any other.
+    """Raise ActionError with the scheduler's reason if a move would not succeed.
 
-    `copy` has the constraint already. Raises ActionError with the reason.
+    `copy` already contains the constraint. If `node` is empty, any destination is acceptable.
     """
     data = copy.document
     nodes = destinations_of(data, moved.resource)
@@ -98,11 +98,11 @@ def check_move(copy: WorkingCopy, moved: Constrained, node: str) -> None:
 
 
 CLEARING = "crm resource clear"
-"""What removes a constraint that is only being made."""
+"""The command that removes move and ban constraints."""
 
 
 def keep_from(copy: WorkingCopy, resource: str, node: str = "", end: str = "") -> Constrained:
-    """Keep a resource from a node, or from where it is. Raises ActionError."""
+    """Ban a resource from `node`, or from its current node. Raises ActionError."""
     name = find_resource(copy, resource).get("id", "")
     node = node or _only(name, placed_on(copy.cib, name), "to ban it from")
     return Constrained(name, ban(copy, name, node, end=end), end=end, whole=for_the_whole(copy, name))
@@ -123,11 +123,10 @@ def settle(
     left: str = "",
     force: bool = False,
 ) -> Relocated:
-    """Wait until a move is done, and take back what it made, unless something would run elsewhere without it.
+    """Wait for a move to finish, then remove its constraint unless that would interrupt a resource.
 
-    `node` is where the resource was to go, `left` where it was not to stay.
-    A ban that would have to stay becomes a preference: else a cluster of two could not help when the new node fails.
-    Raises ActionError and what `edit` raises.
+    `node` is the destination and `left` is the node to leave. A ban that is still needed is replaced by a preference,
+    so that a two-node cluster can still fail over. Raises ActionError and the errors of `edit`.
     """
     wait_until_idle(backend, tell)
     copy = read_copy(backend)

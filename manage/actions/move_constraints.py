@@ -1,6 +1,6 @@
-"""Moving and banning resources by constraints, and taking those constraints away again.
+"""Create and remove the `cli-prefer-` and `cli-ban-` location constraints.
 
-Source: Pacemaker's crm_resource --move, --ban and --clear (names and form of the constraints).
+Their names and structure match Pacemaker's crm_resource --move, --ban and --clear.
 """
 
 from __future__ import annotations
@@ -27,10 +27,7 @@ _UNITS = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days", "w": "weeks
 
 
 def lifetime_end(text: str, now: datetime.datetime) -> str:
-    """The end of a duration from now (PT5M, or 5m as elsewhere), or the time itself, as constraints have it.
-
-    Raises ActionError.
-    """
+    """Convert a duration (PT5M or 5m) or a date to a constraint's UTC expiry time. Raises ActionError."""
     match = _DURATION.match(text)
     if match and any(match.groups()):
         weeks, days, hours, minutes, seconds = (int(part or 0) for part in match.groups())
@@ -96,7 +93,7 @@ def _constrain(copy: WorkingCopy, identifier: str, resource: str, node: str, sco
 
 
 def prefer(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end: str = "") -> str:
-    """Let a resource run on a node (`cli-prefer-…`); a ban from that node goes. Returns the constraint's id."""
+    """Create a `cli-prefer-` constraint for a node, remove any ban from that node, and return the new ID."""
     node = _checked_node(copy, node)
     made = _made_for(copy, resource)
     others = [each.get("id", "") for each in made if each.get("id", "").startswith(_PREFER) or node_of(each) == node]
@@ -106,7 +103,7 @@ def prefer(copy: WorkingCopy, resource: str, node: str, role: str = "Started", e
 
 
 def ban(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end: str = "") -> str:
-    """Keep a resource from a node (`cli-ban-…-on-…`). Returns the constraint's id."""
+    """Create a `cli-ban-` constraint for a node and return its ID."""
     node = _checked_node(copy, node)
     identifier = f"cli-ban-{resource}-on-{node}"
     _drop(copy, [identifier])
@@ -115,7 +112,10 @@ def ban(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end:
 
 
 def ban_for_now(copy: WorkingCopy, resource: str, node: str) -> str:
-    """As `ban`, beside whatever ban there is; for `lift`. If it is left behind, it counts as left of a ban."""
+    """Create a temporary ban for a restart, independent of other bans, and return its ID.
+
+    `lift` removes it. If the caller dies first, it is reported and cleared like any other ban.
+    """
     identifier = f"{_BAN}{resource}-on-{node}-for-restart"
     _drop(copy, [identifier])
     _constrain(copy, identifier, resource, node, "-INFINITY", "Started", "")
@@ -128,27 +128,27 @@ def lift(copy: WorkingCopy, identifier: str) -> None:
 
 
 def clear(copy: WorkingCopy, resource: str, node: str = "") -> list[str]:
-    """Remove what move and ban made for a resource (with `node`: of that node only). Returns the ids removed."""
+    """Remove a resource's move and ban constraints, optionally for one node only. Return their IDs."""
     if node:
         node = _checked_node(copy, node)
     return _drop(copy, [each.get("id", "") for each in _made_for(copy, resource) if node in ("", node_of(each))])
 
 
 def _made_for(copy: WorkingCopy, resource: str) -> list[Element]:
-    """What move and ban made for a resource, also under a name that it had then, or for a part of it that is cloned."""
+    """Return the move and ban constraints of a resource or its enclosing clone, even if it was renamed since."""
     names = (resource, Nesting.of(copy.root).nameable(resource))
     constraints = children(section_for(copy.document, "rsc_location"))
     return [each for each in constraints if each.get("rsc") in names and each.get("id", "").startswith((_PREFER, _BAN))]
 
 
 def for_the_whole(copy: WorkingCopy, resource: str) -> str:
-    """What is to be said where a move or ban holds for more than what was named; else empty."""
+    """Return a notice if a move or ban applies to the resource's parent, otherwise an empty string."""
     why = Nesting.of(copy.root).why_hidden(resource)
     return f"{why}: the constraint is about that" if why else ""
 
 
 def node_of(element: Element) -> str:
-    """The node that a constraint of move or ban is about."""
+    """Return the node that a move or ban constraint refers to."""
     if element.get("node"):
         return element.get("node", "")
     return next(
@@ -158,24 +158,23 @@ def node_of(element: Element) -> str:
 
 
 class MoveConstraint(Struct, frozen=True):
-    """A constraint that move or ban left."""
+    """A constraint that remains from an earlier move or ban."""
 
     constraint: str
     resource: str
 
     @property
     def text(self) -> str:
-        """What it is."""
         return f"constraint {self.constraint} is left of a move or ban"
 
     @property
     def remedy(self) -> Remedy:
-        """What removes it."""
+        """The advice for removing the constraint."""
         return advise("Remove the constraint, which may move the resource", "crm resource clear", self.resource)
 
 
 def leftovers(copy: WorkingCopy) -> list[MoveConstraint]:
-    """The constraints that move and ban left."""
+    """Return the constraints that remain from earlier moves and bans."""
     return [
         MoveConstraint(element.get("id", ""), element.get("rsc", ""))
         for element in children(section_for(copy.document, "rsc_location"))

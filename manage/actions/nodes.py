@@ -1,4 +1,4 @@
-"""Nodes: their attributes (kept or until the next boot), standby, maintenance, adding and removing."""
+"""Manage nodes in the CIB: permanent and transient attributes, standby, adding and removing."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ Lifetime = Literal["forever", "reboot"]
 
 
 class AttributePlace(Struct, frozen=True):
-    """Where an attribute is: the ids of pair and set, and its value."""
+    """A node attribute's value, with the IDs of its nvpair and attribute set."""
 
     value: str
     pair_id: str
@@ -30,9 +30,9 @@ class AttributePlace(Struct, frozen=True):
 
 
 def node_element(copy: WorkingCopy, name: str) -> Element:
-    """The node of that name or id. Raises ActionError.
+    """Return the element of the node with this name or ID. Raises ActionError.
 
-    One that a resource brings may have no entry: it gets an element that is no part of the copy until it is changed.
+    A remote or guest node may have no entry. It then gets a detached element, which is added when an attribute is set.
     """
     if (element := copy.find_node(name)) is not None:
         return element
@@ -55,7 +55,7 @@ def _status_element(cib: Element, node: Element) -> Element | None:
 def find_attribute(
     copy: WorkingCopy, node: Element, name: str, lifetime: Lifetime, tag: str = "instance_attributes"
 ) -> AttributePlace | None:
-    """An attribute of a node in its configuration or in its status; None where it has none."""
+    """Return a node's permanent or transient attribute, or None if it is unset."""
     holders = [node]
     if lifetime == "reboot":
         state = _status_element(copy.cib, node)
@@ -71,7 +71,7 @@ def find_attribute(
 def set_attribute(
     copy: WorkingCopy, node: Element, name: str, value: str, tag: str = "instance_attributes", set_name: str = ""
 ) -> AttributePlace:
-    """Set an attribute in the node's configuration, where it is or in the set `nodes-<id>`."""
+    """Set a permanent node attribute. A new attribute goes into `set_name`, by default `nodes-<id>`."""
     if node.getparent() is None:
         node = copy.document.add(section_for(copy.document, "node"), "node", dict(node.items()))
     for known in children(node):
@@ -92,7 +92,7 @@ def set_attribute(
 def delete_attribute(
     copy: WorkingCopy, node: Element, name: str, tag: str = "instance_attributes", set_name: str = ""
 ) -> AttributePlace | None:
-    """Remove an attribute from the node's configuration, or from that set of it; None when it is not there."""
+    """Delete a permanent node attribute, optionally from one set only. Return it, or None if it was unset."""
     for content in children(node):
         if content.tag == tag and set_name in ("", content.get("id")):
             for pair in children(content):
@@ -105,7 +105,7 @@ def delete_attribute(
 def change_attribute(
     backend: Backend, node: str, name: str, value: str | None, lifetime: Lifetime, set_name: str = ""
 ) -> None:
-    """Set an attribute of a node, or with None remove it. Raises ActionError, BackendError."""
+    """Set a node attribute, or delete it if `value` is None. Raises ActionError or BackendError."""
     if backend.live:
         try:
             backend.client().update_attribute(name, value, node=node, lifetime=lifetime, set_name=set_name)
@@ -127,7 +127,7 @@ def change_attribute(
 
 
 def _change_status_attribute(backend: Backend, node: str, name: str, value: str | None) -> None:
-    """In a file: write the attribute into the node's status, as the attribute manager would."""
+    """Write a transient attribute to the status section of a CIB file, as the attribute manager would."""
     copy = read_copy(backend)
     element = node_element(copy, node)
     identifier, uname = element.get("id", ""), element.get("uname", "")
@@ -146,9 +146,9 @@ def _change_status_attribute(backend: Backend, node: str, name: str, value: str 
 
 
 def add_node(copy: WorkingCopy, name: str, wanted_id: str = "") -> None:
-    """Give a new node a vote: it may join once it is in the list. Raises ActionError.
+    """Add a voting node to the configuration, which allows it to join. Raises ActionError.
 
-    `wanted_id`: what Corosync calls it.
+    `wanted_id` is its Corosync node ID.
     """
     if name in voteless_nodes(copy.document):
         raise ActionError(exit_codes.EXISTS, f"node '{name}' is brought by a resource, and can't have a vote")
@@ -159,7 +159,11 @@ def add_node(copy: WorkingCopy, name: str, wanted_id: str = "") -> None:
 
 
 def _new_id(copy: WorkingCopy, name: str, wanted: str) -> str:
-    """What the status calls the node already; else the wanted one if it is free, or the next number if it has such."""
+    """Choose the ID of a new node.
+
+    Prefer its ID in the status section, then `wanted` if it is free. Otherwise use the next number if the cluster
+    numbers its nodes, or else the name.
+    """
     states = [state for section in children(copy.cib) if section.tag == "status" for state in children(section)]
     known = next((state.get("id", "") for state in states if state.get("uname") == name), "")
     if known:
@@ -175,18 +179,18 @@ def _new_id(copy: WorkingCopy, name: str, wanted: str) -> str:
 
 
 def remove_node(copy: WorkingCopy, name: str) -> None:
-    """Take a node's vote away. Raises ActionError."""
+    """Remove a node, and thus its vote, from the configuration. Raises ActionError."""
     if (node := node_element(copy, name)).getparent() is not None:
         copy.document.remove(node)
 
 
 def forget_node_status(backend: Backend, identifier: str, name: str) -> None:
-    """Remove what the status keeps of a node."""
+    """Delete a node's entry from the status section."""
     backend.apply([Request(op="delete", xpath=f"/cib/status/node_state[@uname='{name}']", multiple=True)])
 
 
 def standby_value(copy: WorkingCopy, node: Element) -> tuple[str, Lifetime] | None:
-    """The node's standby attribute and where it is; the one until the next boot goes first."""
+    """Return the value and lifetime of a node's standby attribute. The transient attribute takes precedence."""
     lifetimes: tuple[Lifetime, ...] = ("reboot", "forever")
     for lifetime in lifetimes:
         place = find_attribute(copy, node, "standby", lifetime)
@@ -196,7 +200,7 @@ def standby_value(copy: WorkingCopy, node: Element) -> tuple[str, Lifetime] | No
 
 
 def end_standby(backend: Backend, name: str) -> bool:
-    """Let a node run resources again, whatever kept it in standby. Returns whether anything did. Raises ActionError."""
+    """End both permanent and transient standby. Return whether a standby attribute existed. Raises ActionError."""
     copy = read_copy(backend)
     node = node_element(copy, name)
     was = standby_value(copy, node) is not None

@@ -1,6 +1,6 @@
-"""Running commands on nodes: here directly, on members over the cluster's own connections, else over ssh.
+"""Run commands on cluster nodes: locally, over the cluster connections, or over ssh as a fallback.
 
-The connections are for root, where ha.cf lets them carry commands. ssh must let us in without asking.
+Only root can use the cluster connections, and only if ha.cf allows commands. ssh must work without a password prompt.
 """
 
 from __future__ import annotations
@@ -27,19 +27,19 @@ from manage.backend import Backend, BackendError, FileBackend
 
 _CONNECT_S_MAX = 10
 _REFUSED = 255
-"""What ssh itself ends with where it could not run anything."""
+"""The exit status of ssh when it could not run the command."""
 AT_ONCE = 16
 GIVEN_BYTES_MAX = 4 << 20
-"""More input goes over ssh: the cluster's own messages would wait for it."""
+"""Larger input is sent over ssh, because it would delay the cluster's own messages."""
 _NOT_RUN = (exit_codes.UNAVAILABLE, exit_codes.NO_HOST, exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.PROTOCOL)
 
 
 class NoWay(Exception):
-    """A command was not run over the cluster's connections; the text says why, unless the cluster does not run here."""
+    """A command could not be sent over the cluster connections. The text is empty if the cluster is stopped here."""
 
 
 class NodeResult(Struct, frozen=True):
-    """What a command did on a node. `reached`: whether it was run at all."""
+    """The exit status and output of a command on one node. `reached` is false if the node did not respond."""
 
     node: str
     code: int
@@ -49,26 +49,26 @@ class NodeResult(Struct, frozen=True):
 
 
 def why(ran: NodeResult) -> str:
-    """What a command that failed said, in one line."""
+    """Return a failed command's error output as one line, or its exit code if there was none."""
     return " ".join(ran.err.split()) or f"exit code {ran.code}"
 
 
 def is_here(node: str) -> bool:
-    """Say whether a node's name is that of this machine."""
+    """Return whether a node name refers to this machine."""
     return node in (os.uname().nodename, os.uname().nodename.partition(".")[0], "localhost")
 
 
 def over_ssh(node: str, command: Sequence[str], user: str = "", options: Sequence[str] = ()) -> list[str]:
-    """The words that run a command on another node as this or another user; nobody is asked for a password."""
+    """Return the ssh argument list that runs a command on another node without a password prompt."""
     login = ("-l", user) if user else ()
     settings = ("-o", "BatchMode=yes", "-o", f"ConnectTimeout={_CONNECT_S_MAX}")
     return ["ssh", *settings, *login, *options, "--", node, shlex.join(command)]
 
 
 def known_nodes(backend: Backend) -> list[str]:
-    """The names of the cluster's members; where it does not run here, those of the last configuration that was kept.
+    """Return the names of the voting nodes, from the CIB on disk if the cluster is stopped here.
 
-    Remote nodes are not among them: they are to have neither keys nor secrets on their disks. Raises BackendError.
+    Remote nodes are excluded because they must not store keys or secrets. Raises BackendError.
     """
     try:
         data = backend.read()
@@ -82,16 +82,16 @@ def known_nodes(backend: Backend) -> list[str]:
 def run_on(
     nodes: Sequence[str], command: Sequence[str], timeout_s: float, given: bytes = b"", *, by_ssh: bool = False
 ) -> list[NodeResult]:
-    """Run a command on several nodes at once; the results are in the order of the nodes.
+    """Run a command on several nodes in parallel, and return the results in node order.
 
-    `given`: its input. `by_ssh`: it stops the cluster software, or is to outlive it.
+    `given` is the standard input. Set `by_ssh` if the command stops the cluster services or must outlive them.
     """
     with ThreadPoolExecutor(AT_ONCE) as pool:
         return list(pool.map(lambda node: _run_anyhow(node, command, timeout_s, given, by_ssh=by_ssh), nodes))
 
 
 def through_cluster(node: str, command: Sequence[str], timeout_s: float, given: bytes, out: BinaryIO) -> NodeResult:
-    """Have a member run a command, whose output is written to `out`. Raises NoWay."""
+    """Run a command on a member over the cluster connections, writing its output to `out`. Raises `NoWay`."""
     if names_server() or len(given) > GIVEN_BYTES_MAX:
         raise NoWay("this machine is no node" if names_server() else f"it is more than {GIVEN_BYTES_MAX >> 20} MiB")
     is_sent = False
@@ -125,8 +125,8 @@ def _run_anyhow(node: str, command: Sequence[str], timeout_s: float, given: byte
 
 
 def put_file(nodes: Sequence[str], path: str, content: bytes, mode: int, timeout_s: float) -> list[NodeResult]:
-    """Put a file in its place on several nodes, and make its directory where there is none."""
-    # Written beside and renamed, so that nobody ever reads half of it.
+    """Write a file on several nodes, creating its directory if necessary."""
+    # Write a temporary file and rename it, so that readers never see partial content.
     script = 'umask 022 && mkdir -p "${1%/*}" && umask 077 && cat >"$1.new" && chmod "$2" "$1.new" && mv "$1.new" "$1"'
     return run_on(nodes, ["sh", "-c", script, "sh", path, f"{mode:o}"], timeout_s, content)
 

@@ -1,4 +1,4 @@
-"""What has come of an order: what failed, what was fenced for it, and where each service that it touched is now."""
+"""Summarise the effects of a change: failed operations, fenced nodes and the new state of affected services."""
 
 from __future__ import annotations
 
@@ -15,33 +15,36 @@ from manage.status.service_words import headline
 from pengine.explain.service_values import Service, failure_words
 
 SERVICES_MAX = 20
-"""Of those that are as they should be; more are counted."""
+"""The maximum number of healthy services to list. The rest are only counted."""
 
 
 class Before(Struct, frozen=True):
-    """The cluster when the order was given. It is read only when there is something to compare it with."""
+    """The CIB as it was before a change. It is parsed only when a comparison is needed."""
 
     data: bytes
     at: int
 
     @classmethod
     def now(cls, backend: Backend) -> Before:
-        """Raises BackendError."""
+        """Capture the current CIB. Raises BackendError."""
         return cls(backend.read(), int(time.time()))
 
 
 class ChangeOutcome(Struct, frozen=True):
-    """Sentences."""
+    """Messages that describe the effects of a change, grouped by severity."""
 
     mishaps: list[str]
-    """Nothing foretells these: operations that failed, nodes that were fenced, and what was to run and does not."""
+    """Unexpected results: failed operations, fenced nodes, and resources that did not start as predicted."""
     unserved: list[str]
-    """Services that were served, or off, and are neither now; that may have been foretold."""
+    """Failed monitors, and services that are now down or waiting. The preview may have predicted the latter."""
     others: list[str]
 
 
 def outcome(backend: Backend, before: Before, promised: Collection[str] = ()) -> ChangeOutcome:
-    """What is other than before. `promised`: primitives that were foretold to run. Raises BackendError, CibError."""
+    """Compare the cluster with its state before a change. Raises BackendError or CibError.
+
+    `promised` lists the primitives that were predicted to run.
+    """
     then, now = read_served(before.data, before.at), read_served(backend.parsed())
     live = live_parts(backend)
     known = {(each.node, each.key, each.call) for each in then.failures}

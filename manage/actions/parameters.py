@@ -18,7 +18,7 @@ SET_TAGS = ("instance_attributes", "meta_attributes", "utilization")
 
 
 class Written(Struct, frozen=True):
-    """What was set or deleted: the pair's id, its set's id, and whether the set was made."""
+    """A value that was set or deleted, with its nvpair and set IDs. `made` is true for a new nvpair."""
 
     resource: str
     name: str
@@ -29,7 +29,7 @@ class Written(Struct, frozen=True):
 
 
 def find_resource(copy: WorkingCopy, name: str) -> Element:
-    """The resource of that id; `rsc:0` means the instance's resource. Raises ActionError."""
+    """Return the resource with this ID, ignoring an instance suffix such as `:0`. Raises ActionError."""
     element = copy.find(name)
     if element is None:
         element = copy.find(name.partition(":")[0])
@@ -40,7 +40,7 @@ def find_resource(copy: WorkingCopy, name: str) -> Element:
 
 
 def found_resource(copy: WorkingCopy, name: str) -> Element:
-    """As find_resource, with the words of the tools. Raises ActionError."""
+    """Like `find_resource`, but with the error message of Pacemaker's tools. Raises ActionError."""
     try:
         return find_resource(copy, name)
     except ActionError as error:
@@ -48,9 +48,9 @@ def found_resource(copy: WorkingCopy, name: str) -> Element:
 
 
 def _pairs(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> list[tuple[Element, Element]]:
-    """Set and pair of every value of that name in the resource's own sets; empty ids match all. What counts is first.
+    """Return (set, nvpair) for each definition of a name in the resource's own sets, in order of precedence.
 
-    Sets with a rule come last, since they hold only sometimes: they are meant where there is nothing else, or by id.
+    Empty IDs match everything. Sets with a rule come last because they apply only conditionally.
     """
     found = [
         (content, pair)
@@ -63,13 +63,15 @@ def _pairs(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> 
 
 
 def _meant(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> list[tuple[Element, Element]]:
-    """Those of `_pairs` that a change is about: all that hold always, else the first one."""
+    """Return the definitions that an update should change: all unconditional ones, or else the first
+    conditional one.
+    """
     found = _pairs(element, tag, name, set_id, pair_id)
     return [each for each in found if not has_rule(each[0])] or found[:1]
 
 
 def get_parameter(element: Element, tag: str, name: str, set_id: str = "", pair_id: str = "") -> str | None:
-    """The value of that name that counts in the resource's own sets; with ids only that set's, only that pair."""
+    """Return the effective value from the resource's own sets, optionally restricted to one set or nvpair."""
     found = _pairs(element, tag, name, set_id, pair_id)
     return found[0][1].get("value", "") if found else None
 
@@ -85,10 +87,10 @@ def set_parameter(
     *,
     join: bool = False,
 ) -> Written:
-    """Set a value wherever it is, else add it. `join` adds to an existing set, else the standard set is used.
+    """Update a resource's parameter, meta attribute or utilization value, adding it if necessary.
 
-    The standard set is `<resource>-<kind>`, as the tools make it. `set_id` and `pair_id` say which set and which pair
-    is meant, and what they are called where they are made.
+    A new value goes into the set `<resource>-<tag>`, or with `join` into any existing unconditional set. `set_id` and
+    `pair_id` select existing elements or name new ones.
     """
     resource = element.get("id", "")
     meant = _meant(element, tag, name, set_id, pair_id)
@@ -115,7 +117,7 @@ def _joinable(content: Element) -> bool:
 def delete_parameter(
     copy: WorkingCopy, element: Element, tag: str, name: str, set_id: str = "", pair_id: str = ""
 ) -> Written | None:
-    """Remove a value wherever it is; None when it is not there."""
+    """Delete a resource's parameter, meta attribute or utilization value. Return None if it was unset."""
     meant = _meant(element, tag, name, set_id, pair_id)
     for _, pair in meant:
         copy.document.remove(pair)
@@ -130,10 +132,10 @@ def delete_parameter(
 def set_meta_of(
     copy: WorkingCopy, name: str, attribute: str, value: str, may_remove: Callable[[str], bool] = lambda what: True
 ) -> list[str]:
-    """Let a resource have a meta attribute, in the set that it has; what contradicts below it is removed.
+    """Set a meta attribute on a resource and remove conflicting values from its children.
 
-    `may_remove` is asked about each, as `target-role=Started of 'vip'`. Returns a sentence for each child whose own
-    value was removed or was left, and for each other set that decides.
+    `may_remove` confirms each removal, given a text such as `target-role=Started of 'vip'`. Return a notice for each
+    conflicting child, and for each other set that overrides the new value.
     """
     element = find_resource(copy, name)
     said: list[str] = []

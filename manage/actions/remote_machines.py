@@ -1,4 +1,4 @@
-"""The authority that vouches for members and remote machines to each other, and the certificates that it signs."""
+"""The certificate authority (CA) with which members and remote nodes authenticate each other."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _END = b"-----END CERTIFICATE-----\n"
 
 
 def provide_authority(config: Path) -> None:
-    """Make the authority and the members' certificate on this node, where it has none. Raises Failure."""
+    """Create the CA and the member certificate on this node if they are missing. Raises Failure."""
     directory = config / DIRECTORY
     if (directory / MEMBER).exists():
         return
@@ -36,7 +36,7 @@ def provide_authority(config: Path) -> None:
 
 
 def issue_for(config: Path, name: str) -> tuple[dict[str, bytes], str]:
-    """A new certificate for a machine: its files by name, and the fingerprint. Raises Failure."""
+    """Issue a certificate for a remote node. Return its files by name and its fingerprint. Raises Failure."""
     directory = config / DIRECTORY
     own = _signed(directory, name.encode()[:_COMMON_NAME_BYTES_MAX].decode(errors="ignore"), server=True)
     newest, end, _ = _read(directory / CA).partition(_END)
@@ -44,7 +44,10 @@ def issue_for(config: Path, name: str) -> tuple[dict[str, bytes], str]:
 
 
 def successor(config: Path) -> tuple[str, dict[str, bytes]]:
-    """A new authority's certificate, and a member's files with it; the earlier ones follow it there. Raises Failure."""
+    """Create a replacement CA, and return its certificate and the new member files. Raises Failure.
+
+    The new CA file also contains the earlier CA certificates.
+    """
     ca, key = make_ca(_ORGANISATION)
     member = issue(ca, key, "member", server=False)
     return ca.decode(), {CA_KEY: key, CA: ca + _read(config / DIRECTORY / CA), MEMBER: member}

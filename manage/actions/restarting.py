@@ -1,4 +1,4 @@
-"""Stopping resources and starting them again as they were: everywhere, or on one node."""
+"""Restart resources on all nodes or on one node, preserving their target-role."""
 
 from __future__ import annotations
 
@@ -22,20 +22,20 @@ _META, _ROLE = "meta_attributes", "target-role"
 
 
 class RestartStep(Struct, frozen=True):
-    """A restart has begun to do something with the resources."""
+    """A progress event: the stop or start phase of a restart has begun."""
 
     verb: str
-    """stopping or starting."""
+    """Either `stopping` or `starting`."""
     resources: tuple[str, ...]
 
     @property
     def text(self) -> str:
-        """A line for people."""
+        """The progress message."""
         return f"{self.verb} {', '.join(self.resources)}"
 
 
 class Adjusted(Struct, frozen=True):
-    """Something was changed, or left, besides the resources that were named."""
+    """A progress event about a conflicting setting that the restart removed or kept."""
 
     text: str
 
@@ -52,10 +52,10 @@ def restart(
     may_remove: Callable[[str], bool] = lambda what: True,
     limit_ms: int = WAIT_LIMIT_MS,
 ) -> None:
-    """Stop resources, wait, start them again as they were, wait. `may_remove`: see `set_meta_of`.
+    """Stop resources, restore their target-role, and wait up to `limit_ms` after each step.
 
-    Of an instance (`db:1`) it is that one alone. `limit_ms` is for each wait.
-    Raises ActionError and what `edit` raises. Once they were stopped they are started whatever happens.
+    A name such as `db:1` restarts only that instance. The target-role is restored even if the wait fails. See
+    `set_meta_of` for `may_remove`. Raises ActionError and the errors of `edit`.
     """
     backend.client()
     copy = read_copy(backend)
@@ -68,7 +68,7 @@ def restart(
 
 
 def where_it_runs(copy: WorkingCopy, name: str, node: str = "") -> list[str]:
-    """The nodes of a resource that is to be restarted. Raises ActionError where there is none, or not that one."""
+    """Return the nodes on which a resource is active. Raises ActionError if there are none, or `node` is not one."""
     nodes = active_nodes(copy.cib, name)
     if not nodes or (node and node not in nodes):
         where = f"on {node}" if node else "anywhere"
@@ -85,9 +85,9 @@ def restart_on(
     force: bool = False,
     limit_ms: int = WAIT_LIMIT_MS,
 ) -> None:
-    """As `restart`, for what runs of a resource on one node: the other instances of a clone go on.
+    """Restart a resource on one node, leaving the clone's other instances running.
 
-    A clone can only be kept from a node as a whole. Where that stops more than was named, it takes `force`.
+    A ban applies to the whole clone, so `force` is required if it would stop more than the named resource.
     """
     backend.client()
     copy = read_copy(backend)
@@ -123,7 +123,7 @@ def restart_on(
 
 
 def _instances_on(backend: Backend, name: str, node: str) -> int:
-    """How many instances of a resource in a clone run on a node."""
+    """Return the number of instances of a cloned resource that run on a node."""
     views = (
         view
         for top in read_status(backend.parsed()).resources

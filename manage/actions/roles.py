@@ -1,4 +1,4 @@
-"""What resources are to be, and which of them the cluster does not act on now."""
+"""Set the target role of promotable clones, and find resources that the cluster is not managing."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from manage.status.activity import status_about
 def set_promotion(
     copy: WorkingCopy, name: str, *, promoted: bool, may_remove: Callable[[str], bool] = lambda what: True
 ) -> list[str]:
-    """Let a promotable clone have promoted instances, or none. For the rest see `set_meta_of`. Raises ActionError."""
+    """Set a promotable clone's target-role to Promoted or Unpromoted, using `set_meta_of`. Raises ActionError."""
     element = find_resource(copy, name)
     promotable = get_parameter(element, "meta_attributes", "promotable") or ""
     if element.tag != "master" and promotable.lower() not in ("true", "yes", "on", "1", "y"):
@@ -26,7 +26,7 @@ def set_promotion(
 
 
 class LeftAlone(Struct, frozen=True):
-    """A resource that the cluster does not act on now."""
+    """A resource that is unmanaged or in maintenance, with the reason and the remedy."""
 
     resource: str
     why: str
@@ -34,16 +34,16 @@ class LeftAlone(Struct, frozen=True):
 
     @property
     def text(self) -> str:
-        """The reason and how it is ended, as a clause."""
+        """A clause that gives the reason and the command that resumes management."""
         return f"{self.why} until {self.remedy}"
 
 
 def left_alone(backend: Backend, names: list[str], on: str = "") -> list[LeftAlone]:
-    """Those of the resources that the cluster does not act on now; with `on`, their parts on that node."""
+    """Return the named resources that are unmanaged or in maintenance. `on` restricts the check to one node."""
     status = status_about(backend.parsed(), names)
     at_rest = {node.name for node in status.nodes if node.maintenance}
     views, found = list(status.resources), {}
-    for view in views:  # grows meanwhile
+    for view in views:  # The loop appends to this list.
         views += view.children
         parts = [part for part in view.primitives() if not on or on in (node.name for node in part.nodes)]
         if view.id not in names or all(part.managed and not part.maintenance for part in parts):

@@ -1,4 +1,4 @@
-"""Restarting resources so that they run again even if whoever asked for it is gone before that."""
+"""Restart resources with an expiring ban, so that they start again even if the caller dies."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy
 
 PAUSE = datetime.timedelta(minutes=2)
-"""A stop that takes longer is ended all the same, and followed by the start."""
+"""The lifetime of the ban. A stop that takes longer still completes before the resource starts."""
 
 
 def pause(copy: WorkingCopy, name: str, now: datetime.datetime) -> str:
-    """Keep a resource from all nodes for a while. Returns the constraint's id. Raises ActionError."""
+    """Ban a resource from all nodes for `PAUSE`, and return the constraint's ID. Raises ActionError."""
     resource = find_resource(copy, name).get("id", "")
     identifier = f"cli-ban-{resource}-on-all-nodes"
     end_pause(copy, identifier)
@@ -34,17 +34,16 @@ def pause(copy: WorkingCopy, name: str, now: datetime.datetime) -> str:
 
 
 def end_pause(copy: WorkingCopy, constraint: str) -> None:
-    """Let it run again at once."""
+    """Remove the temporary ban, so that the resource can start immediately."""
     section = section_for(copy.document, "rsc_location")
     for element in [each for each in children(section) if each.get("id") == constraint]:
         copy.document.remove(element)
 
 
 def restart_surely(backend: Backend, names: Sequence[str], tell: Callable[[StillToDo | OperationFailed], None]) -> None:
-    """Stop resources and start them again where the cluster wants them. Raises ActionError and what `edit` raises.
+    """Restart resources without changing their target-role. Raises ActionError and the errors of `edit`.
 
-    Their target-role is not touched: what keeps them stopped ends by itself, whatever becomes of this process.
-    In a file they are only stopped.
+    The ban that stops them expires even if this process dies. In a CIB file, the resources are only stopped.
     """
     for found in left_alone(backend, list(names)):
         raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")

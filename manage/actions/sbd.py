@@ -1,4 +1,4 @@
-"""sbd on the nodes: what its file of settings says, which disks it watches now, and what stands on these disks."""
+"""Query the SBD daemons and their settings, and read and initialise SBD disks."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from manage.actions.other_nodes import NodeResult, run_on, why
 from stonith.sbd import SETTINGS, disks_of, read_settings, timeouts_in
 
 TIMEOUTS = {"watchdog": "-1", "allocate": "-2", "loop": "-3", "msgwait": "-4"}
-"""The timeouts that stand on a disk, in seconds, with the option of `sbd create` for each."""
+"""The `sbd create` option for each timeout in the disk header."""
 DEFAULTS = {"watchdog": 5, "allocate": 2, "loop": 1, "msgwait": 10}
-"""What sbd writes to a disk by itself, in seconds."""
+"""The default timeouts of `sbd create`, in seconds."""
 POWER_TIMEOUT_S = 30
-"""After so long the agent gives up a message where it gets no power_timeout, as on a node of an earlier version."""
+"""The timeout of fence_sbd when it receives no power_timeout, as on nodes that run an older version."""
 _TIMEOUT_S = 120.0
 _LOOK = 'pgrep -ax sbd; echo --; cat "$1"'
 _WATCHER = re.compile(r"sbd: watcher: (/.+) - slot: ")
-"""How a process of sbd's calls itself that reads a disk."""
+"""Matches the process title of an SBD disk watcher."""
 
 
 class SbdDaemon(Struct, frozen=True):
-    """sbd on a node. `watched`: the disks that it reads now; `problem`: why nothing is known about it."""
+    """The state of SBD on a node. `watched` lists the disks in use; `problem` is set if the query failed."""
 
     node: str
     watched: tuple[str, ...] = ()
@@ -32,12 +32,12 @@ class SbdDaemon(Struct, frozen=True):
 
     @property
     def disks(self) -> tuple[str, ...]:
-        """The disks that it reads after its next start."""
+        """The configured disks, which SBD will watch after its next start."""
         return disks_of(self.settings)
 
 
 class Slot(Struct, frozen=True):
-    """What a node was last told through a disk, and by whom."""
+    """A node's slot on an SBD disk, with the last message and its sender."""
 
     node: str
     message: str
@@ -45,7 +45,7 @@ class Slot(Struct, frozen=True):
 
 
 def look(nodes: Sequence[str]) -> list[SbdDaemon]:
-    """See what sbd does on nodes."""
+    """Return the state of the SBD daemon on each node."""
     return [_watcher(ran) for ran in run_on(nodes, ["sh", "-c", _LOOK, "sh", SETTINGS], _TIMEOUT_S)]
 
 
@@ -57,35 +57,35 @@ def _watcher(ran: NodeResult) -> SbdDaemon:
 
 
 def read_timeouts(node: str, disks: Iterable[str]) -> dict[str, dict[str, int]]:
-    """The timeouts in seconds on each disk; none for a disk that sbd has not written to yet."""
+    """Return the timeouts in each disk's header, in seconds. An uninitialised disk has none."""
     return {disk: timeouts_in(run_on([node], ["sbd", "-d", disk, "dump"], _TIMEOUT_S)[0].out) for disk in disks}
 
 
 def patience_for(msgwait_s: int) -> int:
-    """The power_timeout in seconds that a message needs: it is on its way for as long as msgwait on the disk says."""
+    """Return the power_timeout that fence_sbd needs: 1.2 times msgwait, rounded up to seconds."""
     return -(-msgwait_s * 12 // 10)
 
 
 def longest_wait(timeouts: Mapping[str, Mapping[str, int]]) -> int:
-    """The msgwait of the slowest of some disks in seconds; 0 where none is known."""
+    """Return the largest msgwait of the disks in seconds, or 0 if none is known."""
     return max((found.get("msgwait", 0) for found in timeouts.values()), default=0)
 
 
 def patience_of_disks(disks: Iterable[str]) -> int:
-    """The power_timeout in seconds for disks as they can be read on this node; the agent's own where none can."""
+    """Return the power_timeout for disks that this node can read, but at least the agent's default."""
     named = [disk.strip() for disk in disks if disk.strip()]
     return max(POWER_TIMEOUT_S, patience_for(longest_wait(read_timeouts("localhost", named))))
 
 
 def read_slots(node: str, disk: str) -> list[Slot]:
-    """What nodes were last told through a disk."""
+    """Return the node slots of an SBD disk."""
     lines = run_on([node], ["sbd", "-d", disk, "list"], _TIMEOUT_S)[0].out.splitlines()
     columns = [line.split("\t") for line in lines if line.count("\t") >= 3]
     return [Slot(name, message, sender) for _, name, message, sender, *_ in columns]
 
 
 def write_disk(node: str, disk: str, timeouts: Mapping[str, int]) -> str:
-    """Give a disk a new header and empty slots: all that was there is lost. Returns what went wrong."""
+    """Initialise an SBD disk, destroying its content. Return an error message, or an empty string."""
     options = [word for name, value in timeouts.items() for word in (TIMEOUTS[name], str(value))]
     ran = run_on([node], ["sbd", *options, "-d", disk, "create"], _TIMEOUT_S)[0]
     return why(ran) if ran.code else ""

@@ -1,6 +1,6 @@
-"""Values of parameters in files of each node, in the place of the CIB: written, removed and compared on all nodes.
+"""Write, remove and compare secret parameter values, which are stored in files on each node instead of the CIB.
 
-Source: Pacemaker's cibsecret, for what is done; where the files are is ours (`ipc.secret_files`).
+The behaviour follows Pacemaker's cibsecret. `ipc.secret_files` defines the file locations.
 """
 
 from __future__ import annotations
@@ -30,22 +30,22 @@ _ABSENT = "absent"
 
 
 class Secret(Struct, frozen=True):
-    """A parameter whose value is in files."""
+    """A resource parameter whose value is stored in a file on each node."""
 
     resource: str
     name: str
 
     @property
     def path(self) -> str:
-        """The file, which is the same on all nodes. Raises Failure."""
+        """The path of the secret's file, which is the same on all nodes. Raises Failure."""
         return str(_told(lambda: secret_path(NodeDirectories.from_environment(), self.resource, self.name)))
 
     def read(self) -> str:
-        """The value that this node has. Raises Failure."""
+        """Return the value stored on this node. Raises Failure."""
         return _told(lambda: read_secret(NodeDirectories.from_environment(), self.resource, self.name))
 
     def write(self, value: str, nodes: Sequence[str]) -> list[str]:
-        """Put the value on this node, which must work, and on others; returns where that failed, and why."""
+        """Store the value locally and then on the other nodes. Return their errors; a local error raises Failure."""
         path = self.path
         _make_directory(path)
         write_whole(path, value.encode(), 0o600)
@@ -53,11 +53,11 @@ class Secret(Struct, frozen=True):
         return _failures(run_on(others, ["sh", "-c", _WRITE, "sh", path], _TIMEOUT_S, value.encode()))
 
     def remove(self, nodes: Sequence[str]) -> list[str]:
-        """Remove the file everywhere; returns where that failed, and why."""
+        """Remove the secret's file from the given nodes, and return any error messages."""
         return _failures(run_on(nodes, ["rm", "-f", "--", self.path], _TIMEOUT_S))
 
     def compare(self, nodes: Sequence[str]) -> dict[str, str]:
-        """What is wrong with the file of each node, measured by this node's; empty where it is the same."""
+        """Compare each other node's file with the local one. Return the problem by node, empty for a match."""
         self.read()
         with open(self.path, "rb") as file:
             ours = sha256(file.read()).hexdigest()
@@ -76,10 +76,10 @@ class Secret(Struct, frozen=True):
 
 
 def kept_secrets() -> list[Secret]:
-    """Those of this node, sorted. Raises Failure."""
+    """Return the secrets stored on this node, sorted. Raises Failure."""
     top = NodeDirectories.from_environment().state / "secrets"
     try:
-        # Not by a pattern, which takes what may not be read for empty.
+        # Avoid glob(), which treats an unreadable directory as empty.
         found = sorted(path for own in top.iterdir() if own.is_dir() for path in own.iterdir())
         return [Secret(path.parent.name, path.name) for path in found if path.suffix != ".new"]
     except FileNotFoundError:

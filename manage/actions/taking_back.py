@@ -1,4 +1,4 @@
-"""Taking back one change of the configuration, on top of what others have changed since."""
+"""Undo one configuration change while preserving later changes."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from manage.language.secret_values import MASK, is_masked
 
 
 def take_back(backend: Backend, before: bytes, after: bytes) -> None:
-    """Let what a change made of `before` be again as it was there; `after` is what it left.
+    """Revert the change that turned the CIB `before` into `after`.
 
-    Raises ActionError where somebody has changed the same objects since, and what `commit` raises.
+    Raises ActionError if the same objects have changed since, and the errors of `commit`.
     """
     try:
         commit(_reverse(before, after), backend)
@@ -25,12 +25,12 @@ def take_back(backend: Backend, before: bytes, after: bytes) -> None:
 
 
 def in_the_way(current: bytes, before: bytes, after: bytes) -> list[Clash]:
-    """The objects that somebody has changed since in another way, so that the change can't be taken back."""
+    """Return the conflicts with later changes that prevent a change from being undone."""
     return merged(_reverse(before, after), parse_xml(current))[1]
 
 
 def contested(clash: Clash) -> list[str]:
-    """The names of what was changed twice: members of a group or options of a set, else the object itself."""
+    """Return the names of the conflicting group members or options, or else the name of the whole object."""
     was, theirs, yours = (_parts(each) for each in (clash.was, clash.theirs, clash.yours))
     found = [
         name for name in {**theirs, **was, **yours}
@@ -41,7 +41,7 @@ def contested(clash: Clash) -> list[str]:
 
 
 def _parts(element: Element | None) -> dict[str, str]:
-    """What has a name of its own in an object, with what it says."""
+    """Return the canonical XML of each option or primitive in an object, by name."""
     if element is None:
         return {}
     is_set = element.tag == "cluster_property_set"
@@ -56,7 +56,7 @@ def _reverse(before: bytes, after: bytes) -> WorkingCopy:
 
 
 def with_today_s_secrets(document: bytes, current: bytes) -> bytes:
-    """A document that came with masks, with the values in their place that are in force."""
+    """Return the document with its masked secrets replaced by the values in the current CIB."""
     root, known = parse_xml(document), _secrets(parse_xml(current))
     for pair in descendants(root):
         if pair.tag == "nvpair" and pair.get("value") == MASK:
@@ -65,7 +65,7 @@ def with_today_s_secrets(document: bytes, current: bytes) -> bytes:
 
 
 def changed_secrets(before: bytes, after: bytes) -> list[str]:
-    """The objects of which a change has touched what is masked: only a document without masks can take that back."""
+    """Return the objects whose secrets changed. Undoing such a change requires an unmasked document."""
     old, new = parse_xml(before), parse_xml(after)
     ours, theirs = _secrets(old), _secrets(new)
     changed = {key for key in {**ours, **theirs} if ours.get(key) != theirs.get(key)}
@@ -78,7 +78,7 @@ def changed_secrets(before: bytes, after: bytes) -> list[str]:
 
 
 def _secrets(root: Element) -> dict[str, str]:
-    """The values that are masked, by the ids of their pairs."""
+    """Return the values that are subject to masking, by nvpair ID."""
     return {
         pair.get("id", ""): pair.get("value", "")
         for pair in descendants(root) if pair.tag == "nvpair" and is_masked(pair.get("name", ""), pair.get("value", ""))
@@ -86,7 +86,7 @@ def _secrets(root: Element) -> dict[str, str]:
 
 
 def _name_around(pair: Element) -> str:
-    """The id of the object that a pair is in: what stands around its set."""
+    """Return the ID of the object that contains an nvpair's attribute set."""
     around = parent_of(pair)
     holder = parent_of(around) if around is not None else None
     found = holder if holder is not None and holder.get("id") else around

@@ -1,4 +1,4 @@
-"""Granting, revoking and forgetting tickets, with what must be known before."""
+"""Grant, revoke and delete tickets, with safety checks."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from manage.tickets import TicketAttributes, change, removal, states, tickets
 def change_ticket(
     backend: Backend, root: Element, name: str, wanted: dict[str, str], removed: list[str], *, force: bool
 ) -> None:
-    """Set and remove attributes of a ticket; `root` is the CIB as it is.
+    """Set and remove attributes of a ticket. `root` is the current CIB.
 
-    Raises ActionError where it is granted or revoked without `force`: nobody here knows about the other sites.
+    Granting or revoking without `force` raises ActionError, because this cluster cannot see the other sites.
     """
     if not force:
         if TicketAttributes(name, wanted).granted:
@@ -26,7 +26,7 @@ def change_ticket(
 
 
 def forget_ticket(backend: Backend, root: Element, name: str, *, force: bool) -> None:
-    """Delete all that this site knows of a ticket. Raises ActionError; for one that is granted without `force`."""
+    """Delete a ticket's state at this site. Raises ActionError if it is unknown, or granted and `force` is unset."""
     if not states(root, name):
         raise ActionError(exit_codes.NO_SUCH, f"No such ticket '{name}'")
     if tickets(root)[name].granted and not force:

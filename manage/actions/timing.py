@@ -1,7 +1,8 @@
-"""The shortest keepalive and deadtime that the nodes' own measurements allow, and setting them on a running cluster.
+"""Recommend keepalive and deadtime from the nodes' measurements, and change them on a running cluster.
 
-At each moment of a change every node's deadtime is several times every node's keepalive: first all take the shorter
-keepalive and the longer deadtime of both settings, then the new ones. Wherever it ends, it can be done again.
+Throughout a change, every node's deadtime remains several times every node's keepalive. All nodes first adopt the
+shorter keepalive and the longer deadtime of the old and new settings, and only then the new settings. An interrupted
+change can be repeated.
 """
 
 from __future__ import annotations
@@ -20,22 +21,22 @@ MEASURED_MS_MIN = 3_600_000
 MARGIN = 4
 DEADTIME_MS_MIN = 150
 BEATS = 7
-"""Heartbeats within deadtime, as far as keepalive is not at one of its bounds."""
+"""The number of heartbeats per deadtime, unless keepalive reaches its minimum or maximum."""
 KEEPALIVE_MS_MAX = 2000
 KEEPALIVE_MS_A_NODE = 4
-"""So that no node gets more than 250 heartbeats a second."""
+"""The minimum keepalive per cluster node, so that no node receives more than 250 heartbeats a second."""
 _ROUND_MS = 50
 
 
 class Proposal(Struct, frozen=True):
-    """The shortest deadtime that is safe by what was measured."""
+    """The shortest deadtime that the measurements show to be safe, with the limiting factor."""
 
     deadtime_ms: int
     why: str
 
 
 def times_of(client: Client) -> tuple[dict[str, TimesNow], tuple[str, ...]]:
-    """What each member says, and the nodes that are off. Raises ClientError where a member's version can't."""
+    """Return each member's timing data, and the offline nodes. Raises ClientError if a member is too old."""
     answer = client.change_files(None, trial=True)
     told = {each.node: each.taken.now.times if each.taken.now is not None else None for each in answer.members}
     if unable := [name for name, times in told.items() if times is None]:
@@ -45,12 +46,12 @@ def times_of(client: Client) -> tuple[dict[str, TimesNow], tuple[str, ...]]:
 
 
 def measure(client: Client, *, on: bool) -> None:
-    """Have all members measure from now on, or forget what they have. Only after `times_of`. Raises ClientError."""
+    """Start measuring on all members, or discard their measurements. Call `times_of` first. Raises ClientError."""
     _everywhere(client.change_files(MeasureTimes(on)))
 
 
 def worst_of(times: TimesNow) -> MeasuredDay:
-    """All days of a node as one."""
+    """Combine a node's daily measurements into one record with the longest pause and round trip."""
     days = times.days or (MeasuredDay(0),)
     paused, slowest = max(days, key=lambda day: day.pause_ms), max(days, key=lambda day: day.round_trip_us)
     measured_ms = sum(day.measured_ms for day in days)
@@ -58,12 +59,12 @@ def worst_of(times: TimesNow) -> MeasuredDay:
 
 
 def missing_ms(nodes: Mapping[str, TimesNow]) -> int:
-    """How much longer they have to measure before anything is proposed."""
+    """Return how much longer the nodes must measure before a deadtime can be recommended."""
     return max(0, MEASURED_MS_MIN - min(worst_of(times).measured_ms for times in nodes.values()))
 
 
 def propose(nodes: Mapping[str, TimesNow]) -> Proposal:
-    """By what is known so far; see `missing_ms`."""
+    """Recommend a deadtime from the measurements so far. `missing_ms` reports whether they are sufficient."""
     floors = [Proposal(DEADTIME_MS_MIN, "nothing shorter is proposed anywhere")]
     floors.append(Proposal(BEATS * KEEPALIVE_MS_A_NODE * len(nodes), f"{len(nodes)} nodes can't beat more often"))
     for name, times in nodes.items():
@@ -77,12 +78,12 @@ def propose(nodes: Mapping[str, TimesNow]) -> Proposal:
 
 
 def keepalive_for(deadtime_ms: int) -> int:
-    """What goes with a deadtime."""
+    """Return the keepalive interval that suits a deadtime."""
     return min(KEEPALIVE_MS_MAX, max(10, deadtime_ms // BEATS // 10 * 10))
 
 
 def set_times(client: Client, nodes: Mapping[str, TimesNow], deadtime_ms: int) -> None:
-    """On all members, which `times_of` has told as `nodes`. Raises ClientError."""
+    """Set deadtime and keepalive on all members. `nodes` is the result of `times_of`. Raises ClientError."""
     wanted = SetTimes(keepalive_for(deadtime_ms), deadtime_ms)
     between = SetTimes(
         min(wanted.keepalive_ms, *(times.keepalive_ms for times in nodes.values())),

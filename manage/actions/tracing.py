@@ -1,7 +1,7 @@
-"""Letting the agents of a resource write down every step of their operations, and ending that.
+"""Enable and disable tracing of resource agent operations.
 
-The agents' library does it for an operation that has the parameter trace_ra; trace_dir says where. Source:
-crm_shell.md, "resource", and the head of the library (ocf-shellfuncs).
+The agent library (ocf-shellfuncs) traces any operation that has the parameter trace_ra, and writes the trace to
+trace_dir.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ _SET, _SWITCH, _PLACE = "instance_attributes", "trace_ra", "trace_dir"
 
 
 def trace(copy: WorkingCopy, name: str, operation: str = "", interval: str = "", directory: str = "") -> list[str]:
-    """Let operations be traced: all of them, or the one that is named, which is added where it is not configured.
+    """Enable tracing for all operations of a resource, or for the named one, which is added if necessary.
 
-    Returns the names of those that are traced now. Raises ActionError.
+    Return the names of the traced operations. Raises ActionError.
     """
     traced: list[str] = []
     for primitive in _primitives(copy, name):

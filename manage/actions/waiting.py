@@ -1,4 +1,4 @@
-"""Waiting until the cluster has nothing left to do, and hearing meanwhile what it does."""
+"""Wait until the cluster is idle, reporting progress in the meantime."""
 
 from __future__ import annotations
 
@@ -19,32 +19,32 @@ from manage.status.reader import read_status
 
 WAIT_LIMIT_MS = 3_600_000
 SLICE_MS = 1_000
-"""So often it is looked at what is still to be done."""
+"""The minimum interval between checks for pending actions."""
 RESTS = 3
-"""In a large cluster less often: so many times as long as the last look took, the processors are left to it."""
+"""Wait at least this many times the duration of the last check, to limit CPU use in large clusters."""
 
 
 class StillToDo(Struct, frozen=True):
-    """What the cluster is busy with, told whenever that changes."""
+    """A progress event that lists the pending actions. It is sent whenever the list changes."""
 
     after_s: float
     plans: tuple[str, ...]
-    """As `stop vip on n1`."""
+    """Descriptions such as `stop vip on n1`."""
 
     @property
     def text(self) -> str:
-        """A line for people."""
+        """The progress message."""
         return f"after {self.after_s:.0f} s: {', '.join(self.plans)}"
 
 
 class OperationFailed(Struct, frozen=True):
-    """An operation has failed meanwhile, told when the cluster is idle."""
+    """A progress event for an operation that failed during the wait. It is sent once the cluster is idle."""
 
     failure: FailureView
 
     @property
     def text(self) -> str:
-        """A line for people."""
+        """The failure message."""
         return failure_line(self.failure)
 
 
@@ -78,7 +78,7 @@ def wait_until_idle(
 
 
 def plans_of(data: Document | bytes) -> list[str]:
-    """What the policy engine would still have done, as `stop vip on n1`."""
+    """Return the actions that the scheduler still plans, such as `stop vip on n1`."""
     return [step.text for step in steps_of(data)]
 
 

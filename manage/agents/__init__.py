@@ -1,4 +1,4 @@
-"""What agents say of themselves, and running one by hand.
+"""Read agent metadata and run agents manually.
 
-It starts agents as processes of this node, past the cluster, and changes no configuration.
+Agents run as local processes, outside the cluster's control. This package never changes the configuration.
 """

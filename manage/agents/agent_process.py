@@ -1,4 +1,4 @@
-"""Asking agents of this node: what they say of themselves, whether they take parameters, one of their actions."""
+"""Run an agent action as a local subprocess, bypassing the executor."""
 
 from __future__ import annotations
 
@@ -22,16 +22,16 @@ from lrmd.systemd.drop_in import PAST_THE_CLUSTER
 from ocf.program_output import until_its_end
 
 _ONLY_LOOK = ("meta-data", "metadata", "validate-all", "list")
-"""Actions that need no place for a state; whoever asks for them may not be able to make it."""
+"""Actions that need no state directory. The caller may lack permission to create one."""
 
 
 _SHELL = "/bin/sh"
 INHERITED = os.environ
-"""What an agent's process gets from ours, as every program does."""
+"""The environment that agent processes inherit."""
 
 
 class Answered(Struct, frozen=True):
-    """How an agent's action ended, and what it said. `reason`: why it failed, as far as that is known."""
+    """The exit code and output of an agent action. `reason` explains a failure, if the cause is known."""
 
     code: int
     status: OperationStatus
@@ -41,26 +41,26 @@ class Answered(Struct, frozen=True):
 
     @property
     def out(self) -> str:
-        """Its standard output."""
+        """The agent's decoded standard output."""
         return self.output.decode(errors="replace")
 
     @property
     def err(self) -> str:
-        """Its standard error."""
+        """The agent's decoded standard error."""
         return self.errors.decode(errors="replace")
 
 
 @cache
 def finder() -> AgentFinder:
-    """The executor's own way to find agents, so that what is asked is what is run."""
+    """Return the agent finder that the executor also uses, so that both resolve a name to the same program."""
     directories = NodeDirectories.from_environment()
     return AgentFinder(directories, directories.run / "commands", INHERITED)
 
 
 def ask_agent(operation: Operation, file: str = "") -> Answered:
-    """Run an action here and now, past the cluster, and wait for it as long as the operation may take.
+    """Run an agent action locally, bypassing the cluster, and wait up to the operation's timeout.
 
-    `file`: where an OCF agent lies that is not installed.
+    `file` is the path of an OCF agent that is not installed.
     """
     try:
         how = finder().in_file(file, operation) if file else finder().prepare(operation)
@@ -83,7 +83,7 @@ def _run(how: Launch, timeout_ms: int) -> Answered:
         try:
             output, errors = until_its_end(process, how.standard_input, timeout_ms / 1000)
         except BaseException as error:
-            # With what it started: an agent's child that goes on would act on the resource unseen.
+            # Kill the whole process group. A surviving child could keep acting on the resource unnoticed.
             os.killpg(process.pid, signal.SIGKILL)
             if not isinstance(error, subprocess.TimeoutExpired):
                 raise
@@ -97,12 +97,12 @@ def _begin(command: list[str], environment: dict[str, str]) -> subprocess.Popen[
     try:
         return subprocess.Popen(
             command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-            start_new_session=True, umask=0o022,  # as the executor's: what agents note of their state is theirs alone
+            start_new_session=True, umask=0o022,  # as in the executor: only the owner may write state files
         )  # fmt: skip
     except OSError as error:
         if error.errno != errno.ENOEXEC or command[0] == _SHELL:
             raise
-    return _begin([_SHELL, *command], environment)  # a script without `#!`, as the executor runs it
+    return _begin([_SHELL, *command], environment)  # Like the executor, run a script without `#!` in sh.
 
 
 def _command(how: Launch) -> tuple[list[str], dict[str, str]]:

@@ -1,7 +1,7 @@
-"""Running an agent's operation on this node past the cluster: to test it, or while nobody else may.
+"""Build resource operations to run manually on this node, for testing or during maintenance.
 
-The parameters are those that the cluster would give it. What it does there the cluster does not know: it finds out when
-it looks, and may undo it.
+The agent gets the same parameters as from the cluster. The cluster is not notified. It detects any effect at the next
+monitor and may reverse it.
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ from pengine.unpack import unpack
 from pengine.vocabulary import PRIMITIVE
 
 UNNAMED = "test"
-"""What an agent that no resource has yet is told that its resource is called; it takes a name for granted."""
+"""The resource name for an agent that runs without a configured resource. Agents require a name."""
 TIMEOUT_MS = 20_000
-"""For an operation that has no time of its own."""
+"""The timeout for an operation that has none configured."""
 
 
 def primitive_of(data: Document | bytes, name: str) -> tuple[Cluster, Resource]:
-    """A primitive as the cluster sees it. Raises Failure for what is none."""
+    """Return the scheduler's models of the cluster and of a primitive. Raises Failure if there is no such primitive."""
     state = unpack(Document.of(data, "the CIB"), zone_here())
     cluster = read_cluster(state, int(time.time()))
     resource = cluster.by_id.get(name) or cluster.by_id.get(f"{name}:0")
@@ -44,7 +44,7 @@ def primitive_of(data: Document | bytes, name: str) -> tuple[Cluster, Resource]:
 
 
 def operation_of(data: Document | bytes, name: str, action: str, node: str, timeout_ms: int = 0) -> Operation:
-    """The operation as the cluster would order it on a node. Raises Failure for what is no primitive."""
+    """Build an operation as the cluster would run it on a node. Raises Failure unless `name` is a primitive."""
     cluster, resource = primitive_of(data, name)
     where = find_node(cluster, node, node) or next(iter(cluster.nodes), None)
     if where is None:
@@ -53,7 +53,7 @@ def operation_of(data: Document | bytes, name: str, action: str, node: str, time
 
 
 def operation_on(cluster: Cluster, resource: Resource, action: str, where: Node, timeout_ms: int = 0) -> Operation:
-    """The same for a primitive of a cluster that was read."""
+    """Build an operation for a primitive on a node, from an already unpacked cluster."""
     values, _ = current_parameters(cluster, resource, "monitor" if action == "validate-all" else action, 0, where)
     meta = {each: value for each, value in values.items() if each.startswith("CRM_meta_")}
     parameters = {each: value for each, value in values.items() if each not in meta}
@@ -63,7 +63,7 @@ def operation_on(cluster: Cluster, resource: Resource, action: str, where: Node,
 
 
 def tell_result(what: str, operation: Operation, ran: Answered) -> str:
-    """`Operation force-check for web (ocf:heartbeat:Dummy) returned 7 (not running)`, as crm_resource says it."""
+    """Format a result like crm_resource: `Operation force-check for web (AGENT) returned 7 (not running)`."""
     who = f" for {operation.resource}" if operation.resource != UNNAMED else ""
     reason = f": {ran.reason}" if ran.reason else ""
     return (
