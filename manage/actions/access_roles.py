@@ -18,11 +18,11 @@ LOOK, OPERATE, ALL = "look", "operate", "all"
 NOTHING, OWN = "nothing", "own"
 """Pseudo-roles for a user who has no ACL, and for a user who has a custom ACL."""
 WORDS = {
-    LOOK: "may look at everything, and change nothing",
-    OPERATE: "may start, stop and move resources, forget failures, and put nodes into standby",
-    ALL: "may do everything",
-    OWN: "may do what lists say that were written by hand",
-    NOTHING: "may do nothing: no list names this user",
+    LOOK: "has read-only access",
+    OPERATE: "may start, stop and move resources, clear failures, and put nodes into standby",
+    ALL: "has full access",
+    OWN: "has the permissions of a custom ACL",
+    NOTHING: "has no access: no ACL applies to this user",
 }
 """The description of each role, phrased to follow a user name."""
 _PREFIX = "console-"
@@ -54,7 +54,7 @@ def take_lists_away(copy: WorkingCopy, user: str) -> None:
     """Remove a user's ACL entry. Raises ActionError if there is none."""
     found = [each for each in copy.objects() if each.tag == "acl_target" and each.get("id") == user]
     if not found:
-        raise ActionError(exit_codes.NO_SUCH, f"no access list names '{user}'")
+        raise ActionError(exit_codes.NO_SUCH, f"user '{user}' has no ACL entry")
     with copy.whole():
         for element in found:
             remove_object(copy, element, force=False)

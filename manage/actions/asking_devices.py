@@ -67,11 +67,15 @@ class FencingTest(Struct, frozen=True):
     @property
     def consequences(self) -> list[str]:
         """Messages that describe the impact of the results on the cluster, most severe first."""
-        told = [f"nothing can fence {node}: when it is lost, its services stay down" for node in self.out_of_reach]
+        told = [
+            f"no fence device can fence {node}: if the node fails, its resources will not fail over"
+            for node in self.out_of_reach
+        ]
         told += [each.text for each in self.watchdogs.values() if each.ok is False]
         told += [f"it is unknown whether {node} can be fenced: {self.watchdogs[node].text}" for node in self.unknown]
         return told + [
-            f"fencing device {device} answers, and reaches no node: pcmk_host_list or pcmk_host_map has to name one"
+            f"fence device {device} responds but cannot fence any node: add the nodes to its "
+            "pcmk_host_list or pcmk_host_map"
             for device in self.of_no_use
         ]
 
@@ -97,9 +101,10 @@ def ask_all_devices(
     stopped = [device.id for device in fencing_devices(document) if device.id not in used]
     by_watchdog = watchdog_nodes(document) if cluster_options(document).stonith_enabled else []
     if not used and not by_watchdog:
-        more = f": {', '.join(stopped)} is stopped" if stopped else ""
+        more = f" (stopped: {', '.join(stopped)})" if stopped else ""
         raise Failure(
-            exit_codes.CONFIG, f"no fencing device is in use{more}: when a node is lost, nothing is recovered"
+            exit_codes.CONFIG,
+            f"no fence device is in use{more}, so the resources of a failed node cannot be recovered safely",
         )
     answers: dict[str, tuple[DeviceAnswer, ...]] = {}
     unasked: dict[str, str] = {}
@@ -157,9 +162,9 @@ def too_slow(found: FencingTest, document: Document) -> Iterator[str]:
         timeout_ms = device.timeout_ms("reboot", options.stonith_timeout_ms)
         if (needed_ms := took_ms * _QUESTIONS_OF_A_RESET) > timeout_ms:
             yield (
-                f"{device.id} takes {took_ms / 1000:.0f} s for one answer, so a reset may take longer than its "
-                f"{timeout_ms // 1000} s: 'crm resource param {device.id} set pcmk_reboot_timeout "
-                f"{2 * needed_ms // 1000}s'"
+                f"{device.id} takes {took_ms / 1000:.0f} s per request, so a reboot may exceed its "
+                f"timeout of {timeout_ms // 1000} s. Increase the timeout: run 'crm resource param "
+                f"{device.id} set pcmk_reboot_timeout {2 * needed_ms // 1000}s'"
             )
 
 

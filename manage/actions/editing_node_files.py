@@ -22,7 +22,7 @@ def change_file(nodes: Sequence[str], path: str, change: Callable[[str], str]) -
         if changed == text:
             continue
         if "\ufffd" in text:
-            problems[ran.node] = f"{path} has characters that are not UTF-8"
+            problems[ran.node] = f"{path} is not valid UTF-8"
             continue
         written = put_file([ran.node], path, changed.encode(), int(mode, 8), _TIMEOUT_S)[0]
         if written.code:

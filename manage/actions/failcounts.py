@@ -47,7 +47,7 @@ def set_failcount(backend: Backend, resource: str, node: str, value: str, operat
     node = node_element(read_copy(backend), node).get("uname", "")
     if inside := sorted(primitives_within(backend.parsed(), resource)):
         if value.strip("0"):
-            text = f"failures are counted for what is in '{resource}': name one of {', '.join(inside)}"
+            text = f"'{resource}' has no fail count of its own: specify one of its primitives ({', '.join(inside)})"
             raise ActionError(exit_codes.INVALID_PARAMETER, text)
         for each in inside:
             set_failcount(backend, each, node, value, operation)
@@ -65,7 +65,7 @@ def _interval_ms(text: str) -> int:
     try:
         return parse_interval_ms(text)
     except ValueFormatError as error:
-        text = f"'{text}' is not the interval of an operation: expected {error.expected}"
+        text = f"'{text}' is not a valid operation interval: expected {error.expected}"
         raise ActionError(exit_codes.INVALID_PARAMETER, text) from None
 
 

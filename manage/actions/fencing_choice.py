@@ -13,16 +13,16 @@ _BOARD_OF = (("Dell", "fence_idrac"), ("HPE", "fence_ilo5"), ("HP", "fence_ilo4"
 _AZURE = "7783-7084-3265-9085-8269-3286-77"
 """The chassis asset tag that distinguishes Azure machines from other Hyper-V guests."""
 _MACHINES = (
-    ("sys_vendor", "Amazon EC2", "a machine of Amazon's cloud", ("fence_aws",)),
-    ("sys_vendor", "Google", "a machine of Google's cloud", ("fence_gce",)),
-    ("chassis_asset_tag", _AZURE, "a machine of Microsoft's cloud", ("fence_azure_arm",)),
-    ("sys_vendor", "Alibaba Cloud", "a machine of Alibaba's cloud", ("fence_aliyun",)),
-    ("sys_vendor", "OpenStack", "a machine of an OpenStack cloud", ("fence_openstack",)),
-    ("sys_vendor", "VMware", "a virtual machine of VMware", ("fence_vmware_rest",)),
-    ("sys_vendor", "innotek", "a virtual machine of VirtualBox", ("fence_vbox",)),
-    ("sys_vendor", "oVirt", "a virtual machine of oVirt", ("fence_rhevm",)),
-    ("sys_vendor", "Xen", "a virtual machine of Xen", ("fence_xenapi",)),
-    ("sys_vendor", "QEMU", "a virtual machine of QEMU or KVM", ("fence_virsh", "fence_pve")),
+    ("sys_vendor", "Amazon EC2", "an AWS EC2 instance", ("fence_aws",)),
+    ("sys_vendor", "Google", "a Google Cloud instance", ("fence_gce",)),
+    ("chassis_asset_tag", _AZURE, "an Azure virtual machine", ("fence_azure_arm",)),
+    ("sys_vendor", "Alibaba Cloud", "an Alibaba Cloud instance", ("fence_aliyun",)),
+    ("sys_vendor", "OpenStack", "an OpenStack instance", ("fence_openstack",)),
+    ("sys_vendor", "VMware", "a VMware virtual machine", ("fence_vmware_rest",)),
+    ("sys_vendor", "innotek", "a VirtualBox virtual machine", ("fence_vbox",)),
+    ("sys_vendor", "oVirt", "an oVirt virtual machine", ("fence_rhevm",)),
+    ("sys_vendor", "Xen", "a Xen virtual machine", ("fence_xenapi",)),
+    ("sys_vendor", "QEMU", "a QEMU or KVM virtual machine", ("fence_virsh", "fence_pve")),
 )
 """For each platform: the DMI field and prefix that identify it, a description, and its fence agents."""
 _WIZARDS = {"fence_aws": "aws-fencing", "fence_gce": "gcp-fencing", "fence_azure_arm": "azure-fencing"}
@@ -54,13 +54,13 @@ def _boards(root: Path) -> Iterator[SuitableAgent]:
         return
     vendor = _firmware(root, "sys_vendor")
     agent = next((agent for maker, agent in _BOARD_OF if vendor.startswith(maker)), "fence_ipmilan")
-    yield SuitableAgent(agent, f"it has a management board (/{device}{f', {vendor}' if vendor else ''})")
+    yield SuitableAgent(agent, f"this machine has a BMC for IPMI (/{device}{f', {vendor}' if vendor else ''})")
 
 
 def _machines(root: Path) -> Iterator[SuitableAgent]:
     for field, text, what, agents in _MACHINES:
         if _firmware(root, field).startswith(text):
-            yield from (SuitableAgent(agent, f"it is {what}") for agent in agents)
+            yield from (SuitableAgent(agent, f"this machine is {what}") for agent in agents)
             return
 
 

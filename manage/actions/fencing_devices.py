@@ -80,7 +80,7 @@ def questions(metadata: AgentMetadata, nodes: Sequence[str], given: Given) -> li
         about = parameter.short or parameter.name
         if own_address and parameter.name == "ip":
             found += [
-                OpenParameter("ip", node, f"{about}, of the board of {node}", required=True)
+                OpenParameter("ip", node, f"{about} (BMC of {node})", required=True)
                 for node in nodes
                 if not given.value(node, "ip")
             ]
@@ -88,7 +88,7 @@ def questions(metadata: AgentMetadata, nodes: Sequence[str], given: Given) -> li
             found.append(OpenParameter(parameter.name, "", about, needed))
     if not own_address and not any(name in given.common for name in ("pcmk_host_map", "pcmk_host_list")):
         found += [
-            OpenParameter(PLUG, node, f"What the device calls {node} (nothing: {node})", required=False)
+            OpenParameter(PLUG, node, f"Plug or name of {node} on the fence device (default: {node})", required=False)
             for node in nodes
             if any(parameter.name == PLUG for parameter in metadata.parameters) and not given.value(node, PLUG)
         ]

@@ -46,7 +46,7 @@ def give_away(copy: WorkingCopy, share: Share, here: str) -> list[str]:
     others = _ready(status)
     after = [name for name in others if name > here] + [name for name in others if name < here]
     if leaving and not after:
-        raise ActionError(exit_codes.NO_HOST, f"no other node is there that could run {leaving[0].resource}")
+        raise ActionError(exit_codes.NO_HOST, f"no other node is available to run {leaving[0].resource}")
     for each in leaving:
         prefer(copy, each.resource, each.home if each.home in after else after[0])
     return [each.resource for each in leaving]
@@ -57,7 +57,10 @@ def take_over(copy: WorkingCopy, share: Share, here: str) -> list[str]:
     status = read_status(copy.document)
     coming = [each for each in _placed(copy, status) if each.node not in ("", here) and each.is_of(share)]
     if coming and here not in _ready(status):
-        raise ActionError(exit_codes.NO_HOST, f"{here} is not online or in standby, and can't run {coming[0].resource}")
+        raise ActionError(
+            exit_codes.NO_HOST,
+            f"{here} cannot run {coming[0].resource}: the node is offline, in standby or in maintenance",
+        )
     for each in coming:
         prefer(copy, each.resource, here)
     return [each.resource for each in coming]

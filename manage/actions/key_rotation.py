@@ -16,7 +16,7 @@ from heartbeat.crypto.key_box import close_box, new_secret
 from heartbeat.file_changes import AddKey, DropKeys, FileChange, KeyBox, Keys, SealWith
 from ipc import exit_codes
 
-AGAIN = "all nodes still hear each other; enter it again when that is mended"
+AGAIN = "the nodes can still communicate. Fix the problem and run the command again"
 
 
 def rotate_key(client: Client, tell: Callable[[str], None]) -> tuple[str, ...]:
@@ -32,9 +32,9 @@ def rotate_key(client: Client, tell: Callable[[str], None]) -> tuple[str, ...]:
     boxes = tuple(KeyBox(node, close_box(secret, keys.lock)) for node, keys in members.items())
     names = ", ".join(members)
     steps: tuple[tuple[FileChange, str], ...] = (
-        (AddKey(number, boxes), f"key {number} is new on {names}"),
-        (SealWith(number), "all of them seal with it"),
-        (DropKeys(number), "the old keys are gone"),
+        (AddKey(number, boxes), f"added key {number} on {names}"),
+        (SealWith(number), "all members now use the new key"),
+        (DropKeys(number), "removed the old keys"),
     )
     off: tuple[str, ...] = ()
     for change, text in steps:
@@ -66,5 +66,5 @@ def _keys(answer: FilesChanged) -> dict[str, Keys]:
 def _everywhere(answer: FilesChanged) -> tuple[str, ...]:
     """Raise ClientError if the change failed on any member. Otherwise return the offline nodes."""
     if answer.problems:
-        raise ClientError(exit_codes.ERROR, f"not every node could change its keys; {AGAIN}", answer.problems)
+        raise ClientError(exit_codes.ERROR, f"key rotation failed on some nodes, but {AGAIN}", answer.problems)
     return answer.off

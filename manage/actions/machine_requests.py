@@ -55,23 +55,25 @@ def ask_machine(
 ) -> Answer:
     """Send a request and return the answer. Raises NoAnswer."""
     if machine.address is None:
-        raise NoAnswer("it has no connection in the configuration")
+        raise NoAnswer("the node has no connection resource")
     host, port = machine.address.host, machine.address.port
     frames = FrameReader(_ANSWER_BYTES_MAX)
     try:
         with socket.create_connection((host, port), CONNECT_S) as bare, context.wrap_socket(bare) as tls:
             if fingerprint(tls.getpeercert(binary_form=True) or b"") != machine.certificate:
-                raise NoAnswer(f"another machine answers at {host} port {port}")
+                raise NoAnswer(f"the machine at {host} port {port} presented a different certificate")
             tls.sendall(encode_frame(msgspec.msgpack.encode(request)))
             deadline = time.monotonic() + timeout_s
             while (remaining_s := deadline - time.monotonic()) > 0:
                 tls.settimeout(remaining_s)
                 if not (data := tls.recv(_ANSWER_BYTES_MAX)):
-                    raise NoAnswer("it ends the link without an answer: it is stopping, or of an earlier version")
+                    raise NoAnswer(
+                        "the node closed the connection without replying: it is shutting down or runs an older version"
+                    )
                 for payload in frames.feed(data):
                     answer: Answer = msgpack_decoder(expected)(payload)
                     return answer
         reason = "timed out"
     except (OSError, UnicodeError, OverflowError, FrameTooLarge, msgspec.DecodeError) as error:
         reason = str(getattr(error, "strerror", None) or error)
-    raise NoAnswer(f"this node gets no answer from {host} port {port} ({reason})")
+    raise NoAnswer(f"no response from {host} port {port} ({reason})")

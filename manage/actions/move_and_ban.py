@@ -39,17 +39,17 @@ class Constrained(Struct, frozen=True):
     @property
     def remedy(self) -> Remedy:
         """The advice for removing the constraint."""
-        return remedy(CLEARING, self.resource, text="{} removes it")
+        return remedy(CLEARING, self.resource, text="To remove the constraint, run {}")
 
     @property
     def text(self) -> str:
         """A message that describes the constraint and how to remove it."""
         if self.left:
-            end = f"{self.end}, or " if self.end else ""
-            effect = f"'{self.resource}' cannot run on {self.left} until {end}"
+            end = f" until {self.end}" if self.end else ""
+            effect = f", which bans '{self.resource}' from {self.left}{end}"
         else:
-            effect = f"it ends at {self.end}, or " if self.end else ""
-        return f"{self.whole}{'; ' * bool(self.whole)}{self.constraint} was made: {effect}{self.remedy}"
+            effect = f", which expires at {self.end}" if self.end else ""
+        return f"{self.whole}{'; ' * bool(self.whole)}created constraint {self.constraint}{effect}. {self.remedy}"
 
 
 class Relocated(Struct, frozen=True):
@@ -75,7 +75,9 @@ def move(copy: WorkingCopy, resource: str, node: str = "", end: str = "", *, for
     if not node:
         return Constrained(name, ban(copy, name, _only(name, here, "to move it to"), end=end), here[0], end, whole)
     if here == [node] and not force:
-        raise ActionError(1, f"'{name}' runs on {node} already: use force to keep it there by a constraint")
+        raise ActionError(
+            1, f"'{name}' is already running on {node}. To pin it there, run 'crm resource move {name} {node} force'"
+        )
     return Constrained(name, prefer(copy, name, node, end=end), end=end, whole=whole)
 
 
@@ -110,7 +112,7 @@ def keep_from(copy: WorkingCopy, resource: str, node: str = "", end: str = "") -
 
 def _only(resource: str, nodes: list[str], wanted: str) -> str:
     if len(nodes) != 1:
-        raise ActionError(1, f"'{resource}' runs {', '.join(nodes) or 'nowhere'}: name the node {wanted}")
+        raise ActionError(1, f"'{resource}' is running on {', '.join(nodes) or 'no node'}: specify the node {wanted}")
     return nodes[0]
 
 

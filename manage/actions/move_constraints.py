@@ -144,7 +144,7 @@ def _made_for(copy: WorkingCopy, resource: str) -> list[Element]:
 def for_the_whole(copy: WorkingCopy, resource: str) -> str:
     """Return a notice if a move or ban applies to the resource's parent, otherwise an empty string."""
     why = Nesting.of(copy.root).why_hidden(resource)
-    return f"{why}: the constraint is about that" if why else ""
+    return f"{why}, so the constraint applies to that parent resource" if why else ""
 
 
 def node_of(element: Element) -> str:
@@ -165,7 +165,7 @@ class MoveConstraint(Struct, frozen=True):
 
     @property
     def text(self) -> str:
-        return f"constraint {self.constraint} is left of a move or ban"
+        return f"constraint {self.constraint} remains from an earlier move or ban"
 
     @property
     def remedy(self) -> Remedy:

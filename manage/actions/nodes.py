@@ -151,9 +151,9 @@ def add_node(copy: WorkingCopy, name: str, wanted_id: str = "") -> None:
     `wanted_id` is its Corosync node ID.
     """
     if name in voteless_nodes(copy.document):
-        raise ActionError(exit_codes.EXISTS, f"node '{name}' is brought by a resource, and can't have a vote")
+        raise ActionError(exit_codes.EXISTS, f"node '{name}' is a remote or guest node and cannot be a voting member")
     if name in copy.node_names():
-        raise ActionError(exit_codes.EXISTS, f"node '{name}' is in the configuration already")
+        raise ActionError(exit_codes.EXISTS, f"node '{name}' is already in the configuration")
     identity = _new_id(copy, name, wanted_id)
     copy.document.add(section_for(copy.document, "node"), "node", {"id": identity, "uname": name})
 

@@ -93,7 +93,9 @@ def run_on(
 def through_cluster(node: str, command: Sequence[str], timeout_s: float, given: bytes, out: BinaryIO) -> NodeResult:
     """Run a command on a member over the cluster connections, writing its output to `out`. Raises `NoWay`."""
     if names_server() or len(given) > GIVEN_BYTES_MAX:
-        raise NoWay("this machine is no node" if names_server() else f"it is more than {GIVEN_BYTES_MAX >> 20} MiB")
+        raise NoWay(
+            "this machine is not a cluster node" if names_server() else f"the input exceeds {GIVEN_BYTES_MAX >> 20} MiB"
+        )
     is_sent = False
     try:
         with Client.connect() as client:
@@ -104,7 +106,7 @@ def through_cluster(node: str, command: Sequence[str], timeout_s: float, given: 
     except ClientError as error:
         if not is_sent or error.rc in _NOT_RUN:
             raise NoWay("" if isinstance(error, NotConnected) else error.text) from error
-        return NodeResult(node, _REFUSED, "", f"it may have run or not: {error.text}")
+        return NodeResult(node, _REFUSED, "", f"it is unknown whether the command ran: {error.text}")
     return NodeResult(node, done.code, "", done.err.decode(errors="replace"))
 
 
@@ -119,7 +121,7 @@ def _run_anyhow(node: str, command: Sequence[str], timeout_s: float, given: byte
         return (
             ran
             if ran.reached or not str(refusal)
-            else replace(ran, err=f"{ran.err.strip()} (nor through the cluster: {refusal})")
+            else replace(ran, err=f"{ran.err.strip()} (the cluster connection could not be used either: {refusal})")
         )
     return replace(ran, out=out.getvalue().decode(errors="replace"))
 

@@ -68,7 +68,7 @@ def outcome(backend: Backend, before: Before, promised: Collection[str] = ()) ->
     unserved = [headline(each, now.summary.updated) for each in changed if each.state in ("down", "waits")]
     others = [headline(each, now.summary.updated) for each in changed if each.state not in ("down", "waits")]
     if len(others) > SERVICES_MAX:
-        others[SERVICES_MAX:] = [f"{len(others) - SERVICES_MAX} more services have changed: 'crm status services'"]
+        others[SERVICES_MAX:] = [f"{len(others) - SERVICES_MAX} more services have changed; see 'crm status services'"]
     noticed = [_in_words(each) for each in failed if each.interval_ms]
     return ChangeOutcome(list(dict.fromkeys(mishaps)), [*noticed, *unserved], others)
 

@@ -147,9 +147,9 @@ def set_meta_of(
             what = f"{attribute}={own} of '{child.get('id')}'"
             if may_remove(what):
                 delete_parameter(copy, child, "meta_attributes", attribute)
-                said.append(f"{what} was removed: it contradicts '{name}'")
+                said.append(f"{what} was removed because it conflicts with the value for '{name}'")
             else:
-                said.append(f"{what} was left: it goes before what '{name}' has")
+                said.append(f"{what} was kept and overrides the value for '{name}'")
     written = set_parameter(copy, element, "meta_attributes", attribute, value, join=True)
     assert written.value == value
     return said + going_before(element, "meta_attributes", attribute, value)

@@ -27,7 +27,7 @@ def provide_authority(config: Path) -> None:
         make_directory(directory, 0o755)
         confine(directory, 0o755)
     except OSError as error:
-        raise Failure(exit_codes.CANNOT_CREATE, f"cannot make {directory}: {error.strerror}") from None
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot create {directory}: {error.strerror}") from None
     if not ((directory / CA).exists() and (directory / CA_KEY).exists()):
         ca, key = make_ca(_ORGANISATION)
         write_whole(directory / CA_KEY, key, 0o600)
@@ -57,7 +57,7 @@ def _signed(directory: Path, name: str, *, server: bool) -> bytes:
     try:
         return issue(_read(directory / CA), _read(directory / CA_KEY), name, server=server)
     except NotSigned as error:
-        text = f"{directory / CA_KEY} can't sign ({error}): copy {directory} from another node"
+        text = f"cannot sign a certificate with {directory / CA_KEY} ({error}): copy {directory} from another node"
         raise Failure(exit_codes.CONFIG, text) from None
 
 

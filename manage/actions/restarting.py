@@ -94,7 +94,10 @@ def restart_on(
     nodes = where_it_runs(copy, name, node)
     given, name = name, find_resource(copy, name).get("id", "")
     if given != name and _instances_on(backend, name, node) > 1 and not force:
-        text = f"{given} can only be restarted with the other instances on {node}: name {name} and that node"
+        text = (
+            f"{given} can only be restarted together with the other instances on {node}: run 'crm_resource "
+            f"--restart --resource {name} --node {node}'"
+        )
         raise ActionError(exit_codes.UNSAFE, text)
     if active_nodes(copy.cib, name) == [node]:
         _restart_whole(backend, [name], tell, force, lambda what: True, limit_ms)
@@ -102,9 +105,15 @@ def restart_on(
     nesting = Nesting.of(copy.root)
     whole = nesting.outermost(name)
     if nesting[whole].tag in ("primitive", "group"):
-        raise ActionError(exit_codes.MULTIPLE, f"{name} runs on {', '.join(nodes)}, and is no clone: name no node")
+        raise ActionError(
+            exit_codes.MULTIPLE,
+            f"{name} is not a clone but is active on {', '.join(nodes)}: restart it without specifying a node",
+        )
     if nesting.primitives(name)[0] != nesting.primitives(whole)[0] and not force:
-        text = f"on {node} alone {name} can only be restarted with all of {whole}: name that, or use --force"
+        text = (
+            f"restarting {name} on {node} would restart all of {whole} on that node: specify {whole} "
+            "instead, or use --force"
+        )
         raise ActionError(exit_codes.UNSAFE, text)
     for found in left_alone(backend, [whole], node):
         raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
@@ -119,7 +128,9 @@ def restart_on(
         edit(backend, lambda copy: lift(copy, ban), force)
     wait_until_idle(backend, tell, limit_ms)
     if not has_stopped:
-        raise ActionError(1, f"'{name}' did not stop on {node}, and so was not restarted: 'crm explain {whole}'")
+        raise ActionError(
+            1, f"'{name}' was not restarted because it did not stop on {node}. To see why, run 'crm explain {whole}'"
+        )
 
 
 def _instances_on(backend: Backend, name: str, node: str) -> int:

@@ -21,7 +21,7 @@ def set_promotion(
     element = find_resource(copy, name)
     promotable = get_parameter(element, "meta_attributes", "promotable") or ""
     if element.tag != "master" and promotable.lower() not in ("true", "yes", "on", "1", "y"):
-        raise ActionError(1, f"'{name}' is not a promotable clone: only those can be promoted and demoted")
+        raise ActionError(1, f"'{name}' is not a promotable clone, so it cannot be promoted or demoted")
     return set_meta_of(copy, name, "target-role", "Promoted" if promoted else "Unpromoted", may_remove)
 
 
@@ -35,7 +35,7 @@ class LeftAlone(Struct, frozen=True):
     @property
     def text(self) -> str:
         """A clause that gives the reason and the command that resumes management."""
-        return f"{self.why} until {self.remedy}"
+        return f"{self.why} until you run {self.remedy}"
 
 
 def left_alone(backend: Backend, names: list[str], on: str = "") -> list[LeftAlone]:

@@ -51,7 +51,7 @@ def look(nodes: Sequence[str]) -> list[SbdDaemon]:
 
 def _watcher(ran: NodeResult) -> SbdDaemon:
     if ran.code:
-        return SbdDaemon(ran.node, problem=why(ran) if ran.reached else f"not reached: {why(ran)}")
+        return SbdDaemon(ran.node, problem=why(ran) if ran.reached else f"unreachable: {why(ran)}")
     processes, _, text = ran.out.partition("--\n")
     return SbdDaemon(ran.node, tuple(_WATCHER.findall(processes)), read_settings(text))
 

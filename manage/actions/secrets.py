@@ -67,11 +67,11 @@ class Secret(Struct, frozen=True):
         for ran in run_on(others, ["sh", "-c", script, "sh", self.path], _TIMEOUT_S):
             said = ran.out.split()[:1]
             if ran.code:
-                found[ran.node] = f"could not be looked at: {why(ran)}"
+                found[ran.node] = f"could not be checked: {why(ran)}"
             elif said == [_ABSENT]:
-                found[ran.node] = "there is no value"
+                found[ran.node] = "the value is missing"
             else:
-                found[ran.node] = "" if said == [ours] else "another value"
+                found[ran.node] = "" if said == [ours] else "the value differs"
         return found
 
 
@@ -85,7 +85,7 @@ def kept_secrets() -> list[Secret]:
     except FileNotFoundError:
         return []
     except OSError as error:
-        raise Failure(exit_codes.NO_PERMISSION, f"{top} can't be read: {error.strerror}") from None
+        raise Failure(exit_codes.NO_PERMISSION, f"cannot read {top}: {error.strerror}") from None
 
 
 def _make_directory(path: str) -> None:
@@ -97,7 +97,7 @@ def _make_directory(path: str) -> None:
             make_directory(directory, 0o700)
             confine(directory, 0o700)
     except OSError as error:
-        raise Failure(exit_codes.CANNOT_CREATE, f"cannot make {own}: {error.strerror}") from None
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot create {own}: {error.strerror}") from None
 
 
 def _failures(all_ran: list[NodeResult]) -> list[str]:

@@ -20,7 +20,7 @@ def take_back(backend: Backend, before: bytes, after: bytes) -> None:
     try:
         commit(_reverse(before, after), backend)
     except Conflict as error:
-        text = f"this can't be taken back: {', '.join(error.objects)} was changed again since"
+        text = f"cannot undo this change because a later change modified {', '.join(error.objects)}"
         raise ActionError(exit_codes.TRY_AGAIN, text) from None
 
 

@@ -47,15 +47,16 @@ def _forbidden(reasons: tuple[str, ...]) -> ActionError:
 
 def _granting(name: str) -> tuple[str, ...]:
     return (
-        f"Nobody here can tell whether another site has '{name}' already: then both would run what depends on it.",
-        "Make sure that none has, and say --force.",
+        f"This cluster cannot check whether '{name}' is granted to another site. If it is, both sites "
+        "would run the dependent resources, which can corrupt data.",
+        "Verify that no other site holds the ticket, then repeat the command with --force.",
     )
 
 
 def _revoking(name: str) -> tuple[str, ...]:
     return (
-        f"Without '{name}' the loss-policy of each constraint that needs it takes effect:",
+        f"Revoking '{name}' triggers the loss-policy of each constraint that depends on it. To list them:",
         f"  crm_ticket --ticket {name} --constraints",
-        f"To stop these resources in order first: crm_ticket --ticket {name} --standby",
-        "To revoke it nevertheless, say --force.",
+        f"To stop these resources cleanly first: crm_ticket --ticket {name} --standby",
+        "To revoke the ticket anyway, repeat the command with --force.",
     )

@@ -40,8 +40,10 @@ def times_of(client: Client) -> tuple[dict[str, TimesNow], tuple[str, ...]]:
     answer = client.change_files(None, trial=True)
     told = {each.node: each.taken.now.times if each.taken.now is not None else None for each in answer.members}
     if unable := [name for name, times in told.items() if times is None]:
-        text = f"the version that runs on {', '.join(unable)} or on the DC can neither measure nor change times"
-        raise ClientError(exit_codes.UNAVAILABLE, text, ("update all nodes, and restart one after the other",))
+        text = (
+            f"the version on {', '.join(unable)} or on the DC does not support measuring or changing heartbeat timing"
+        )
+        raise ClientError(exit_codes.UNAVAILABLE, text, ("upgrade all nodes and restart them one at a time",))
     return {name: times for name, times in told.items() if times is not None}, answer.off
 
 
@@ -65,8 +67,10 @@ def missing_ms(nodes: Mapping[str, TimesNow]) -> int:
 
 def propose(nodes: Mapping[str, TimesNow]) -> Proposal:
     """Recommend a deadtime from the measurements so far. `missing_ms` reports whether they are sufficient."""
-    floors = [Proposal(DEADTIME_MS_MIN, "nothing shorter is proposed anywhere")]
-    floors.append(Proposal(BEATS * KEEPALIVE_MS_A_NODE * len(nodes), f"{len(nodes)} nodes can't beat more often"))
+    floors = [Proposal(DEADTIME_MS_MIN, "the recommended minimum for any cluster")]
+    floors.append(
+        Proposal(BEATS * KEEPALIVE_MS_A_NODE * len(nodes), f"the heartbeat rate limit for {len(nodes)} nodes")
+    )
     for name, times in nodes.items():
         worst = worst_of(times)
         pause_ms, trip_ms = worst.pause_ms, -(-worst.round_trip_us // 1000)
@@ -95,5 +99,8 @@ def set_times(client: Client, nodes: Mapping[str, TimesNow], deadtime_ms: int) -
 
 def _everywhere(answer: FilesChanged) -> None:
     if answer.problems:
-        text = "not every node could do it; all still hear each other: enter it again when that is mended"
+        text = (
+            "the change failed on some nodes, but the nodes can still communicate. Fix the problem and run "
+            "the command again"
+        )
         raise ClientError(exit_codes.ERROR, text, answer.problems)

@@ -77,5 +77,5 @@ def _primitives(copy: WorkingCopy, name: str) -> list[Element]:
     found = [element for element in descendants(resource) if element.tag == "primitive"]
     usable = [element for element in found if element.get("class") in ("ocf", None)]
     if not usable:
-        raise ActionError(exit_codes.INVALID_PARAMETER, f"'{name}' can't be traced: only agents of class ocf can")
+        raise ActionError(exit_codes.INVALID_PARAMETER, f"cannot trace '{name}': only OCF agents support tracing")
     return usable

@@ -75,7 +75,7 @@ def ask_agent(operation: Operation, file: str = "") -> Answered:
     except AgentNotFound as error:
         return Answered(error.exit_code, error.status, str(error))
     except OSError as error:
-        return Answered(OcfExit.NOT_INSTALLED, OperationStatus.ERROR, f"it can't be run: {error.strerror}")
+        return Answered(OcfExit.NOT_INSTALLED, OperationStatus.ERROR, f"cannot run the agent: {error.strerror}")
 
 
 def _run(how: Launch, timeout_ms: int) -> Answered:
@@ -87,7 +87,7 @@ def _run(how: Launch, timeout_ms: int) -> Answered:
             os.killpg(process.pid, signal.SIGKILL)
             if not isinstance(error, subprocess.TimeoutExpired):
                 raise
-            reason = f"it did not end within {timeout_ms} ms"
+            reason = f"the agent timed out after {timeout_ms} ms"
             return Answered(OcfExit.GENERIC, OperationStatus.TIMEOUT, reason)
     text = errors.decode(errors="replace")
     return Answered(process.returncode, OperationStatus.DONE, exit_reason(text), output, errors)

@@ -39,7 +39,7 @@ def primitive_of(data: Document | bytes, name: str) -> tuple[Cluster, Resource]:
         raise Failure(exit_codes.NO_SUCH, f"there is no resource '{name}'{near}")
     if resource.kind != PRIMITIVE:
         kind = resource.definition.tag
-        raise Failure(exit_codes.UNIMPLEMENTED, f"'{name}' is a {kind}, which has no agent: name a primitive in it")
+        raise Failure(exit_codes.UNIMPLEMENTED, f"'{name}' is a {kind} and has no agent: specify one of its primitives")
     return cluster, resource
 
 
@@ -48,7 +48,7 @@ def operation_of(data: Document | bytes, name: str, action: str, node: str, time
     cluster, resource = primitive_of(data, name)
     where = find_node(cluster, node, node) or next(iter(cluster.nodes), None)
     if where is None:
-        raise Failure(exit_codes.NO_SUCH, f"the configuration has no node, so that nothing says what {name} gets there")
+        raise Failure(exit_codes.NO_SUCH, f"cannot evaluate the parameters of {name}: the configuration has no nodes")
     return operation_on(cluster, resource, action, where, timeout_ms)
 
 
