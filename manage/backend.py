@@ -1,4 +1,4 @@
-"""Where a CIB is read from and written to: the live cluster, or a file."""
+"""Backends that read and write the CIB of the live cluster or a CIB file."""
 
 from __future__ import annotations
 
@@ -39,32 +39,35 @@ class Backend(ABC):
     """A CIB that can be read and changed."""
 
     name: str
-    """What the prompt shows: `live`, the shadow's name, or the file's."""
+    """The name shown in the prompt: `live`, a shadow CIB's name or a file name."""
     live: bool
     """Whether the CIB is that of the running cluster. This is also true during a dry run on the cluster."""
     is_dry_run = False
     _known: tuple[bytes, Document] | None = None
-    """What was parsed last."""
+    """The most recently parsed CIB, as bytes and as a document."""
 
     @abstractmethod
     def read(self) -> bytes:
-        """The whole document. Raises BackendError."""
+        """Return the whole CIB as XML. Raises BackendError."""
 
     def parsed(self) -> Document:
-        """The same, parsed once for as long as it stays the same: nobody changes it. Raises BackendError, CibError."""
+        """Return the parsed CIB. It is cached, so callers must not modify it. Raises BackendError or CibError."""
         data = self.read()
         if self._known is None or self._known[0] != data:
             self._known = data, Document.from_bytes(data, "the CIB")
         return self._known[1]
 
     def has_configuration_of(self, cib: Element) -> bool:
-        """True where that is what was `parsed` last, and at most the status has changed since. Raises BackendError."""
+        """Return whether `cib` is the latest result of `parsed` and its configuration is still current.
+
+        Raises BackendError.
+        """
         known = self._known
         return known is not None and known[1].root is cib and _configuration(known[0]) == _configuration(self.read())
 
     @abstractmethod
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
-        """Carry out all requests or none; returns what each found. Raises BackendError."""
+        """Apply the requests atomically and return the result of each. Raises BackendError."""
 
     def try_writes(self, writes: Sequence[Write]) -> WritesTried:
         """Return the result that the writes would have, and change nothing. Raises the BackendError of `apply`."""
@@ -72,11 +75,14 @@ class Backend(ABC):
 
     @abstractmethod
     def client(self) -> Client:
-        """The connection to the cluster. Raises BackendError where there is none (a file)."""
+        """Return the connection to the cluster. Raises BackendError if there is none, as for a file."""
 
 
 class FileBackend(Backend):
-    """A document in a file, which others may hold open: it stays the same file. `user`: whose access lists hold."""
+    """A CIB in a file, accessed with the ACLs of `user`.
+
+    The file is rewritten in place, because other processes may have it open.
+    """
 
     live = False
 
@@ -86,7 +92,7 @@ class FileBackend(Backend):
         self._user = user
 
     def read(self) -> bytes:
-        """The file's content, or what the user may read of it. Raises BackendError."""
+        """Return the part of the file's CIB that the user may read. Raises BackendError."""
         data = self.content()
         subject = _subject(self._user)
         if subject is None:
@@ -96,7 +102,7 @@ class FileBackend(Backend):
         return data if access is None else _told(lambda: access.readable(document)).to_bytes()
 
     def content(self) -> bytes:
-        """All that the file has. Raises BackendError."""
+        """Return the file's decompressed content without applying ACLs. Raises BackendError."""
         try:
             return unpacked(read_whole(self._path), self._path)
         except OSError as error:
@@ -104,13 +110,13 @@ class FileBackend(Backend):
             raise BackendError(rc, f"cannot read {self._path}: {error.strerror}") from error
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
-        """As the cluster would, without its status kept. Raises BackendError."""
+        """Validate and apply the requests, and write the file if it changed. Raises BackendError."""
         if all(request.op == "query" for request in requests):
             return self._query(requests)
         data, known = self.content(), self._known
         document = known[1].copy() if known is not None and known[0] == data else _document(data, self._path)
         subject, version = _subject(self._user), document.version
-        # Without a record of who changed it when: that is for what the cluster itself wrote.
+        # Do not record an author or time. Only changes made by the cluster carry those.
         results = _told(lambda: operations.perform(document, requests, validator=schema.validate, subject=subject))
         if operations.seal(document, 0, version, with_digest=False) is not None:
             data = document.to_bytes()
@@ -119,30 +125,30 @@ class FileBackend(Backend):
         return results
 
     def try_writes(self, writes: Sequence[Write]) -> WritesTried:
-        """See `Backend`."""
+        """Return the result that the writes would have, without changing the file."""
         return _try_locally(_document(self.content(), self._path), writes, _subject(self._user))
 
     def _query(self, requests: Sequence[Request]) -> tuple[bytes, ...]:
-        """Without what only changes need: agents and scripts ask often."""
+        """Answer queries without loading the code for writes, because agents and scripts query often."""
         document = _document(self.read(), self._path)
         return _told(lambda: tuple(queries.query(document, request) for request in requests))
 
     def write(self, data: bytes) -> None:
-        """Put a document in the file's place. Raises BackendError."""
+        """Replace the file's content. Raises BackendError."""
         try:
             rewrite(self._path, packed(data, self._path), 0o600)
         except Failure as error:
             raise BackendError(error.rc, error.text) from None
 
     def client(self) -> Client:
-        """There is no cluster behind a file."""
+        """Raise BackendError, because a file has no cluster connection."""
         raise BackendError(
             exit_codes.DISCONNECT, f"this needs the running cluster, but the commands work on the file {self._path}"
         )
 
 
 class LiveBackend(Backend):
-    """The cluster of this node, through its controller."""
+    """The CIB of the running cluster, accessed through the controller."""
 
     name = "live"
     live = True
@@ -154,15 +160,17 @@ class LiveBackend(Backend):
         tell: Callable[[str], None] = lambda sentence: None,
         client: Client | None = None,
     ) -> None:
-        """`timeout_s` limits the wait for each answer (0: the client's own limit). `tell` gets what must be known
-        although all went well. `client`: a connection that there is already."""
+        """Create a backend, optionally on the existing connection `client`.
+
+        `timeout_s` limits the wait for each reply; 0 selects the default. The callback receives warnings.
+        """
         self._user = user
         self._tell = tell
         self._client = client
         self._timeout_s = timeout_s
 
     def client(self) -> Client:
-        """The connection, made at the first use. Raises BackendError."""
+        """Return the connection to the controller, opening it on first use. Raises BackendError."""
         if self._client is None:
             try:
                 self._client = Client.connect(None, self._timeout_s or DEFAULT_TIMEOUT_S, self._user)
@@ -171,14 +179,14 @@ class LiveBackend(Backend):
         return self._client
 
     def read(self) -> bytes:
-        """The document of this node's replica. Raises BackendError."""
+        """Return the CIB from this node's replica. Raises BackendError."""
         try:
             return self.client().query()
         except ClientError as error:
             raise BackendError(error.rc, error.text, error.details) from error
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
-        """Let the cluster change its CIB; one query is answered by this node's replica. Raises BackendError."""
+        """Send the requests to the cluster. The local replica answers a single query. Raises BackendError."""
         try:
             if [request.op for request in requests] == ["query"]:
                 return (self._ask(requests[0]),)
@@ -205,7 +213,7 @@ class LiveBackend(Backend):
 
     def _warn_of_minority(self, kept_on: int) -> None:
         if kept_on and not self._is_majority(kept_on):
-            # What is forced may be kept on fewer nodes than it takes to survive; who forces it must know.
+            # A forced write that only a minority has stored can be lost later.
             self._tell(f"forced; on the disks of {kept_on} node(s) now")
 
     def _is_majority(self, count: int) -> bool:
@@ -222,7 +230,7 @@ class LiveBackend(Backend):
 
 
 def read_cib(backend: Backend) -> Element:
-    """The root of `Backend.parsed`. Raises BackendError."""
+    """Return the root element of the backend's parsed CIB. Raises BackendError."""
     try:
         return backend.parsed().root
     except ParseError as error:
@@ -232,13 +240,13 @@ def read_cib(backend: Backend) -> Element:
 
 
 def _configuration(data: bytes) -> bytes:
-    """The part of a text that has the configuration, with nothing of it left out."""
+    """Return the configuration section of a serialised CIB, or all the data if the section is not found."""
     start, end = data.find(b"<configuration"), data.rfind(b"</configuration>")
     return data[start:end] if 0 <= start < end else data
 
 
 def query_node(backend: Backend, node: str, request: Request) -> bytes:
-    """What a query finds in the replica of one node of the cluster. Raises BackendError."""
+    """Run a query against the CIB replica of a specific node. Raises BackendError."""
     try:
         return backend.client().query_node(node, request)
     except ClientError as error:
@@ -246,7 +254,7 @@ def query_node(backend: Backend, node: str, request: Request) -> bytes:
 
 
 def own_name(backend: Backend) -> str:
-    """The node where a command is given that names none. Raises BackendError where that is no node."""
+    """Return the local node's name, the default target of commands. Raises BackendError on a remote client."""
     if not backend.live:
         return os.uname().nodename
     if names_server():
@@ -270,7 +278,7 @@ def _document(data: bytes, source: str) -> Document:
 
 
 def _told(work: Callable[[], Result]) -> Result:
-    """Do what may raise CibError. Raises BackendError in its place."""
+    """Call `work`, converting CibError to BackendError."""
     try:
         return work()
     except CibError as error:

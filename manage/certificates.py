@@ -1,6 +1,6 @@
-"""Certificates for clients on other machines and for the nodes that they connect to.
+"""Create and inspect the TLS certificates of nodes, remote clients and the web console.
 
-The only module here that touches `cryptography`.
+This is the only module in `manage` that uses `cryptography`.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from cryptography.hazmat.primitives.serialization import (
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 VALID_DAYS = 20 * 365
-"""Who may log in is in a file that can be changed at any time; what expires one night only breaks a cluster's tools."""
+"""Deliberately long. Access is revoked by editing a file, so an expiry would only break tools unexpectedly."""
 BROWSERS_DAYS = 397
-"""Browsers refuse certificates of servers that are valid for longer than 398 days."""
+"""Browsers reject server certificates that are valid for more than 398 days."""
 RENEWED_BEFORE = timedelta(days=30)
 CLOCKS_DIFFER = timedelta(days=1)
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
@@ -32,7 +32,7 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class NotSigned(Exception):
-    """The CA's files can't be used, or what is given is no certificate."""
+    """A certificate or key is invalid, or the CA's files cannot be used."""
 
 
 def make_ca(organisation: str) -> tuple[bytes, bytes]:
@@ -52,27 +52,18 @@ def make_ca(organisation: str) -> tuple[bytes, bytes]:
 
 
 def issue(ca: bytes, ca_key: bytes, name: str, *, server: bool) -> bytes:
-    """Return a new key and its certificate as PEM, good as a server or as a client and never as both.
-
-    Raises NotSigned.
-    """
+    """Return a new key and certificate as PEM, valid for either a server or a client. Raises `NotSigned`."""
     purpose = ExtendedKeyUsageOID.SERVER_AUTH if server else ExtendedKeyUsageOID.CLIENT_AUTH
     return _issue(ca, ca_key, name, purpose, VALID_DAYS, None)
 
 
 def issue_for_browsers(ca: bytes, ca_key: bytes, names: Sequence[str]) -> bytes:
-    """Return a new key and its certificate as PEM, for a server that browsers call by these names and addresses.
-
-    Raises NotSigned.
-    """
+    """Return a new key and HTTPS certificate as PEM for the given host names and addresses. Raises `NotSigned`."""
     return _issue(ca, ca_key, names[0][:64], ExtendedKeyUsageOID.SERVER_AUTH, BROWSERS_DAYS, _alternatives(names))
 
 
 def names_and_end(pem: bytes) -> tuple[list[str], int]:
-    """For which names and addresses the first certificate in the text is, and until when, in seconds since the epoch.
-
-    Raises NotSigned.
-    """
+    """Return the subject alternative names and Unix expiry time of the first certificate. Raises `NotSigned`."""
     try:
         known = x509.load_pem_x509_certificate(_certificate_in(pem))
         names = known.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -84,9 +75,9 @@ def names_and_end(pem: bytes) -> tuple[list[str], int]:
 
 
 def check_own(pem: bytes, node: str) -> list[str]:
-    """Look at key and certificate that somebody has made for a node. Returns what browsers will not like.
+    """Validate a user-supplied key and certificate for a node, and return warnings about a name mismatch.
 
-    Raises NotSigned where a server can't use them.
+    Raises `NotSigned` if a server cannot use them.
     """
     begin = pem.find(b"-----BEGIN")
     try:
@@ -104,9 +95,9 @@ def check_own(pem: bytes, node: str) -> list[str]:
 
 
 def names_in(pem: bytes, ca: bytes) -> list[str]:
-    """The names and addresses of a certificate of `issue_for_browsers`; none where another CA made it, or it ends soon.
+    """Return the names in an HTTPS certificate, or an empty list if it expires soon or another CA issued it.
 
-    Raises NotSigned where the CA's certificate can't be read.
+    Raises `NotSigned` if the CA certificate cannot be read.
     """
     try:
         issuer = x509.load_pem_x509_certificate(ca)
@@ -169,7 +160,7 @@ def fingerprint(pem: bytes) -> str:
 
 
 def _certificate_in(pem: bytes) -> bytes:
-    """What follows a key. Raises NotSigned."""
+    """Return the PEM data from the first certificate onwards, skipping any key. Raises `NotSigned`."""
     begin = pem.find(b"-----BEGIN CERTIFICATE-----")
     if begin < 0:
         raise NotSigned("there is no certificate in it")

@@ -1,4 +1,4 @@
-"""What differs between two texts, or between the configurations of two documents."""
+"""Line and word diffs of texts and cluster configurations."""
 
 from __future__ import annotations
 
@@ -13,20 +13,20 @@ from manage.ground.failure import Failure
 from manage.language.secret_values import PATTERNS
 
 CONTEXT = 3
-"""So many equal lines are shown around what differs."""
+"""The number of context lines around each change."""
 _SHOWN = "\0"
-"""Stands between a line as it is and as it is shown; no line has it."""
+"""Separates a line's real text from its masked text. It cannot occur in a line."""
 
 
 def differences(old: str, new: str, names: tuple[str, str], context: int = CONTEXT) -> list[str]:
-    """What differs, line by line as `diff -u` has it; empty where nothing does."""
+    """Return the lines of a unified diff, or an empty list if the texts are equal."""
     return list(difflib.unified_diff(old.splitlines(), new.splitlines(), *names, lineterm="", n=context))
 
 
 def configuration_differences(before: bytes, after: bytes, names: tuple[str, str], context: int = CONTEXT) -> list[str]:
-    """The configurations of two documents compared in the shell's language.
+    """Return a unified diff of two CIBs' configurations in crm syntax. Raises Failure.
 
-    Secret values are masked, but that one was changed is seen. Raises Failure.
+    Secrets are masked, but a changed secret still appears as a changed line.
     """
     found = []
     for line in differences(_with_masks(before), _with_masks(after), names, context):
@@ -36,12 +36,12 @@ def configuration_differences(before: bytes, after: bytes, names: tuple[str, str
 
 
 def configuration_text(data: bytes) -> str:
-    """The configuration of a document in the shell's language, with secret values masked. Raises Failure."""
+    """Return a CIB's configuration in crm syntax, with secrets masked. Raises Failure."""
     return _text(data, PATTERNS)
 
 
 def _with_masks(data: bytes) -> str:
-    """Each line as it is and as it is shown: lines are compared by the former."""
+    """Return the configuration with each line in both real and masked form, so that a diff detects changed secrets."""
     pairs = zip(_text(data, ()).splitlines(), _text(data, PATTERNS).splitlines(), strict=True)
     return "\n".join(f"{line}{_SHOWN}{shown}" for line, shown in pairs)
 
@@ -55,7 +55,7 @@ def _text(data: bytes, obscure: tuple[str, ...]) -> str:
 
 
 def word_differences(old: str, new: str) -> str:
-    """The lines that differ with what went as [-old-] and what came as {+new+}."""
+    """Return the changed lines, marking removed words as [-old-] and added words as {+new+}."""
     found: list[str] = []
     before, after = old.splitlines(), new.splitlines()
     for kind, a, b, c, d in difflib.SequenceMatcher(None, before, after, autojunk=False).get_opcodes():

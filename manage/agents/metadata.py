@@ -1,6 +1,6 @@
-"""What an agent says about itself: parameters, operations, whether it can be promoted.
+"""Read and parse agent metadata: parameters, actions and recommended timeouts.
 
-Read from the agent on this node, found where the executor finds it.
+Agents are looked up on this node, in the same places as by the executor.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ from manage.ground.failure import Failure
 METADATA_TIMEOUT_MS = 20_000
 _COSTLY_S = 60
 _OF_THE_CLUSTER = ("action", "plug", "port")
-"""Parameters that fence agents require, and nobody has to set."""
+"""Required fence agent parameters that the cluster supplies itself."""
 _TRUE = ("1", "true", "yes")
 
 
 class AgentParameter(Struct, frozen=True):
-    """One parameter."""
+    """A parameter as described in an agent's metadata."""
 
     name: str
     required: bool
@@ -39,20 +39,20 @@ class AgentParameter(Struct, frozen=True):
     long: str
     values: tuple[str, ...] = ()
     deprecated: bool = False
-    """It is still taken, and another one says the same today."""
+    """Whether the parameter is still accepted but has been superseded."""
     same_as: tuple[str, ...] = ()
-    """The names that say the same: older ones of a present parameter, or the present one of an older."""
+    """Equivalent parameters: the old names of a current parameter, or the replacement of a deprecated one."""
 
 
 class AdvisedAction(Struct, frozen=True):
-    """One operation with the values that the agent advises (timeout, interval, role)."""
+    """An agent action with its recommended timeout, interval and role."""
 
     name: str
     attributes: tuple[tuple[str, str], ...]
 
 
 class AgentMetadata(Struct, frozen=True):
-    """All of it."""
+    """The parsed metadata of a resource agent or fence agent."""
 
     name: str
     version: str
@@ -61,7 +61,7 @@ class AgentMetadata(Struct, frozen=True):
     parameters: tuple[AgentParameter, ...]
     actions: tuple[AdvisedAction, ...]
     has_costly_monitor: bool = False
-    """It says `<special tag="monitor-cost">high</special>`, or advises more than a minute for a monitor."""
+    """Whether the agent declares a high `monitor-cost` or recommends a monitor timeout above one minute."""
 
     @property
     def promotable(self) -> bool:
@@ -70,28 +70,28 @@ class AgentMetadata(Struct, frozen=True):
 
 
 def standards() -> list[str]:
-    """Classes of agents that the executor runs."""
+    """Return the agent classes that the executor supports."""
     return list(RUN)
 
 
 def providers_of(standard: str) -> list[str]:
-    """Providers of a class."""
+    """Return the installed providers of an agent class, sorted."""
     return sorted({agent.provider for agent in finder().find(standard, "") if agent.provider})
 
 
 def agent_types(standard: str, provider: str = "") -> list[str]:
-    """Types of agents of a class (and provider) on this node, sorted."""
+    """Return the sorted names of the installed agents of a class, optionally for one provider."""
     return sorted({agent.type for agent in finder().find(standard, provider)})
 
 
 def units() -> SystemdClass:
-    """The units of this node."""
+    """Return an object for looking up this node's systemd units."""
     return SystemdClass({}, INHERITED)
 
 
 @cache
 def read_metadata(standard: str, provider: str, kind: str) -> AgentMetadata | None:
-    """The agent's metadata, None where it is not on this node or says nothing sensible."""
+    """Return an agent's parsed metadata, or None if the agent is not installed or its XML is malformed."""
     text = metadata_text(standard, provider, kind)
     try:
         return None if text is None else parse_metadata(text)
@@ -100,13 +100,13 @@ def read_metadata(standard: str, provider: str, kind: str) -> AgentMetadata | No
 
 
 def metadata_text(standard: str, provider: str, kind: str) -> bytes | None:
-    """The XML that an agent of this node describes itself with, None where it is not there."""
+    """Return an agent's metadata XML, or None if the agent is not installed."""
     agent = AgentName(standard, provider, kind)
     question = Operation("", agent, "meta-data", 0, METADATA_TIMEOUT_MS, {})
     try:
         how = finder().prepare(question)
         if isinstance(how, Launch) and how.module:
-            # Ours tell it without a process.
+            # Built-in agents provide their metadata without a subprocess.
             text: str = import_module(how.module).AGENT.metadata()
             return text.encode()
         return ask_agent(question).output
@@ -115,7 +115,10 @@ def metadata_text(standard: str, provider: str, kind: str) -> bytes | None:
 
 
 def as_device(text: bytes) -> bytes:
-    """A fence agent's XML as it holds for a resource: the cluster gives action and target, and starts and stops it."""
+    """Adapt a fence agent's metadata XML for use as a resource.
+
+    Mark the parameters that the cluster supplies as optional, and add start and stop actions.
+    """
     try:
         root = parse_xml(text)
     except MalformedXml:
@@ -132,13 +135,13 @@ def as_device(text: bytes) -> bytes:
 
 
 def for_device(metadata: AgentMetadata) -> AgentMetadata:
-    """What a fence agent says, without requiring what the cluster gives."""
+    """Return fence agent metadata in which the parameters that the cluster supplies are optional."""
     own = (replace(each, required=False) if each.name in _OF_THE_CLUSTER else each for each in metadata.parameters)
     return replace(metadata, parameters=tuple(own))
 
 
 def ask_fence_agent(kind: str, action: str, parameters: dict[str, str]) -> Answered:
-    """Let a fence agent of this node do something that changes nothing (list, metadata, validate-all)."""
+    """Run a read-only fence agent action (list, metadata or validate-all) on this node."""
     return ask_agent(Operation("", AgentName("stonith", "", kind), action, 0, METADATA_TIMEOUT_MS, parameters))
 
 
@@ -197,7 +200,7 @@ def _parameter(element: Element) -> AgentParameter:
 
 
 def describe(metadata: AgentMetadata) -> str:
-    """The metadata as a page: required parameters first."""
+    """Format agent metadata as a help page, with required parameters first."""
     lines = [f"{metadata.short or metadata.name}", ""]
     if metadata.long:
         lines += [metadata.long, ""]

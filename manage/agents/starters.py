@@ -1,7 +1,7 @@
-"""What has systemd start a unit without the cluster, and what a unit stands for, as this node's files say.
+"""Analyse systemd unit files to find aliases, and units that systemd would start outside the cluster's control.
 
-Source: systemd.unit(5) for aliases and dependencies; systemd.socket(5), systemd.timer(5), systemd.path(5) and
-systemd.automount(5) for which unit these start.
+See systemd.unit(5) for aliases and dependencies, and systemd.socket(5), systemd.timer(5), systemd.path(5) and
+systemd.automount(5) for activation.
 """
 
 from __future__ import annotations
@@ -16,31 +16,31 @@ from lrmd.classes.systemd import GENERATED, SystemdClass, unit_name
 from lrmd.systemd.states import NOTHING
 
 _LINKS = (".wants", ".requires", ".upholds")
-"""Kinds of directories with a link for each unit that is enabled."""
+"""The suffixes of the directories that contain symlinks to enabled units."""
 _PULLS = ("Wants", "Requires", "BindsTo", "Upholds", "Sockets")
 _TRIGGERS = {".socket": "Service", ".timer": "Unit", ".path": "Unit", ".automount": ""}
-"""With the setting that names what they start, if that has not their own name."""
+"""The unit types that activate other units, each with the setting that overrides the activated unit's name."""
 _AT_EVERY_BOOT = ("sysinit.target", "basic.target", "multi-user.target")
 _OF_THE_CLUSTER = ("heartbeat.service", "pacemaker.service", "corosync.service")
 
 
 class Starter(NamedTuple):
-    """Why a unit is started without being asked."""
+    """The reason why systemd starts a unit automatically: `unit` is wanted by `by`."""
 
     unit: str
-    """The one that has to be disabled; the unit itself, or one that it goes with."""
+    """The unit to disable: either the affected unit or one that pulls it in."""
     by: str
 
 
 class Starters:
-    """The units of this node at one moment."""
+    """A cached view of this node's systemd units and their dependencies."""
 
     def __init__(self, units: SystemdClass) -> None:
         self._units = units
         self._settings: dict[str, dict[str, list[str]]] = {}
 
     def own_name(self, name: str) -> str:
-        """The complete name of the unit that is meant, where this is an alias too."""
+        """Return a unit's full canonical name, resolving aliases."""
         unit = unit_name(name)
         path = self._units.file(unit)
         if path is None or not path.is_symlink() or (own := path.resolve()).suffix != path.suffix:
@@ -48,11 +48,11 @@ class Starters:
         return own.name.replace("@.", f"@{Path(unit).stem.partition('@')[2]}.")
 
     def goes_with_disabling(self, name: str) -> bool:
-        """Whether this is an alias that `systemctl enable` has made."""
+        """Return whether the name is an alias that exists only while its unit is enabled."""
         return unit_name(name) in self._said(self.own_name(name), "Alias")
 
     def wanted(self, name: str, seen: frozenset[str] = frozenset()) -> Starter | None:
-        """What has this unit started without being asked, at boot mostly; None where nothing has."""
+        """Return the reason why systemd starts this unit automatically, usually at boot, or None."""
         unit = self.own_name(name)
         if unit in seen or unit in _OF_THE_CLUSTER or self._units.is_masked(unit):
             return None
@@ -60,25 +60,25 @@ class Starters:
         for place in self._links.get(unit, ()):
             if not place.parent.name.startswith(GENERATED) or place.stem.endswith(".target"):
                 return Starter(short(unit), place.stem)
-            others.append(place.stem)  # `disable` does not take that link away: this unit runs where the other does
+            others.append(place.stem)  # A generated link survives `disable`, so check the other unit.
         others += [other for other in self._files if unit in self._said(other, *_PULLS)]
         if target := next((other for other in others if other in _AT_EVERY_BOOT), None):
             return Starter(short(unit), target)
         return next(filter(None, (self.wanted(other, seen | {unit}) for other in others)), None)
 
     def triggers(self, name: str) -> list[str]:
-        """The sockets, timers, paths and automounts that start this unit while they are active."""
+        """Return the socket, timer, path and automount units that can activate this unit."""
         unit = self.own_name(name)
         found = (each for each in self._files if Path(each).suffix in _TRIGGERS and not self._units.is_masked(each))
         return [each for each in found if self._triggered(each) == unit]
 
     def pulls(self, name: str) -> list[str]:
-        """The units that are started with this one."""
+        """Return the units that this unit pulls in when it starts."""
         unit = self.own_name(name)
         return sorted({*self._said(unit, *_PULLS), *(other for _, other in self.linked_to(unit))})
 
     def loose_parts(self, name: str) -> list[str]:
-        """What a unit that runs nothing itself starts and does not stop; empty for every other unit."""
+        """Return the services that a no-op wrapper unit starts but does not stop. Other units have none."""
         unit = self.own_name(name)
         programs = self._said(unit, "ExecStart")
         if not programs or any(program not in NOTHING for program in programs):
@@ -90,16 +90,16 @@ class Starters:
         ]
 
     def ordered_before(self, unit: str) -> list[str]:
-        """The units that say of themselves that they come before this one."""
+        """Return the units that list this unit in `Before=`."""
         return [other for other in self._files if unit in self._said(other, "Before")]
 
     def linked_to(self, unit: str) -> list[tuple[str, str]]:
-        """The units that are enabled for this one, each behind the kind of its link: `wants`, `requires`."""
+        """Return (link type, unit) for each unit that is linked into this unit's `.wants` or similar directory."""
         places = ((place, other) for other, places in self._links.items() for place in places)
         return [(place.suffix.removeprefix("."), other) for place, other in places if place.stem == unit]
 
     def drop_ins(self, unit: str) -> list[Path]:
-        """The files with additions to a unit, in the order in which they count."""
+        """Return a unit's drop-in files, in the order in which systemd applies them."""
         found = {
             path.name: path
             for directory in reversed(self._units.directories)
@@ -112,12 +112,12 @@ class Starters:
     def _triggered(self, trigger: str) -> str:
         path = Path(trigger)
         if self._said(trigger, "Accept")[-1:] in (["yes"], ["true"], ["on"], ["1"]):
-            return ""  # an instance of a template for each connection
+            return ""  # Each connection starts its own template instance.
         named = self._said(trigger, _TRIGGERS[path.suffix])
         return self.own_name(named[-1] if named else path.stem + (".mount" if path.suffix == ".automount" else ""))
 
     def _said(self, unit: str, *settings: str) -> list[str]:
-        """The words of these settings in the unit's file and its drop-ins."""
+        """Return the values of the given settings from a unit's file and drop-ins, split into words."""
         if unit not in self._settings:
             self._settings[unit] = self._read(unit)
         return [word for setting in settings for word in self._settings[unit].get(setting, ())]
@@ -142,7 +142,7 @@ class Starters:
 
     @cached_property
     def _links(self) -> dict[str, list[Path]]:
-        """The directories that have a link for a unit, by its own name."""
+        """The directories that contain a symlink to each unit, keyed by canonical unit name."""
         found: dict[str, list[Path]] = {}
         for place in self._places():
             for link in entries(place):
@@ -156,7 +156,7 @@ class Starters:
 
 
 def settings_in(path: Path) -> Iterator[tuple[str, str]]:
-    """The names and values in a unit's file, of whichever section."""
+    """Yield the (name, value) pairs in a unit file, ignoring section headers."""
     lines = (line for line in read_text(path).splitlines() if not line.lstrip().startswith(("#", ";")))
     for line in "\n".join(lines).replace("\\\n", " ").splitlines():
         key, equals, value = line.partition("=")
@@ -165,5 +165,5 @@ def settings_in(path: Path) -> Iterator[tuple[str, str]]:
 
 
 def short(unit: str) -> str:
-    """As people name it."""
+    """Return a unit name without the `.service` suffix."""
     return unit.removesuffix(".service")

@@ -1,7 +1,7 @@
-"""A trial of an OCF agent: each action as often and in such an order as a cluster may ask for it.
+"""Test an OCF agent for conformance by running its actions in the sequences that a cluster may use.
 
-What has to hold: Open Cluster Framework resource agent API 1.1, and what Pacemaker makes of the exit codes. The agent's
-service is started for real on this node, and is stopped at the end.
+The expected results follow the OCF resource agent API 1.1 and Pacemaker's handling of exit codes. The test really
+starts the agent's service on this node, and stops it at the end.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from manage.agents.by_hand import UNNAMED
 from manage.agents.metadata import AgentMetadata, parse_metadata
 
 LIMIT_MS = 60_000
-"""For an action without an advised timeout."""
+"""The timeout for an action that has no recommended timeout."""
 _INTERVAL_MS = 10_000
 _NEEDED = ("start", "stop", "monitor", "meta-data", "validate-all")
 _RIGHT, _NOT_RUNNING, _PROMOTED = 0, 7, 8
@@ -27,7 +27,7 @@ _REFUSALS = (2, 5, 6)
 
 
 class TrialFinding(Struct, frozen=True):
-    """What was looked at, and what is wrong with it; nothing where it is right."""
+    """The result of one conformance check. `what` names the check; `said` describes the problem, if any."""
 
     what: str
     said: str = ""
@@ -35,12 +35,12 @@ class TrialFinding(Struct, frozen=True):
 
     @property
     def good(self) -> bool:
-        """Whether there is nothing to say."""
+        """Whether the check passed."""
         return not self.said
 
 
 class TrialStep(Struct, frozen=True):
-    """One action, in which situation, and the exit codes that are right then."""
+    """One test step: an action, the situation in which it runs, and the acceptable exit codes."""
 
     action: str
     when: str = ""
@@ -69,9 +69,9 @@ _PROMOTION = (
 
 
 def try_agent(agent: AgentName, file: str, parameters: dict[str, str]) -> Iterator[TrialFinding]:
-    """Yield what was found, step by step. `file`: where the agent lies, if it is not installed.
+    """Run the conformance test and yield each result. `file` is the path of an agent that is not installed.
 
-    It ends early where to go on would say nothing new, or would end a service that somebody needs.
+    The test ends early if further steps would be meaningless, or would stop a service that was already running.
     """
     trial = _Trial(agent, file, parameters)
     said = trial.ask(TrialStep("meta-data"))
@@ -110,17 +110,17 @@ def _live(trial: _Trial) -> Iterator[TrialFinding]:
 
 
 def _mistakes(trial: _Trial) -> Iterator[TrialFinding]:
-    """What typing errors in the configuration lead to."""
+    """Check how the agent handles an unknown action and missing parameters."""
     yield trial.run(TrialStep("no-such-action", codes=(3,), is_advice=True))
     if any(parameter.required for parameter in trial.metadata.parameters):
         trial.parameters = {}
         yield trial.run(TrialStep("start", "without parameters", _REFUSALS))
-        # a stop that fails gets the node fenced, though nothing runs
+        # A failed stop gets the node fenced, even though nothing is running.
         yield trial.run(TrialStep("stop", "without parameters", is_advice=True))
 
 
 class _Trial:
-    """The agent, with what it is called with."""
+    """The agent under test, with its parameters and metadata."""
 
     def __init__(self, agent: AgentName, file: str, parameters: dict[str, str]) -> None:
         self.agent = agent
@@ -129,17 +129,17 @@ class _Trial:
         self.metadata = AgentMetadata("", "", "", "", (), ())
 
     def run(self, step: TrialStep) -> TrialFinding:
-        """Do it, and judge the answer."""
+        """Run a step and evaluate its result."""
         return self.judge(step, self.ask(step))
 
     def ask(self, step: TrialStep) -> Answered:
-        """Have the agent do it, within the time that it advises itself."""
+        """Run a step's action with the timeout that the agent recommends."""
         limit_ms = _advised_ms(self.metadata, step.action)
         operation = Operation(UNNAMED, self.agent, step.action, step.interval_ms, limit_ms, self.parameters)
         return ask_agent(operation, self.file)
 
     def judge(self, step: TrialStep, ran: Answered) -> TrialFinding:
-        """Compare the exit code with what is right."""
+        """Compare an action's exit code with the codes that the step accepts."""
         what = f"{step.action} {step.when}".strip()
         if ran.code in step.codes:
             return TrialFinding(what)
@@ -150,13 +150,13 @@ class _Trial:
 
 
 def _advised_ms(metadata: AgentMetadata, action: str) -> int:
-    """The agent's own timeout for an action."""
+    """Return the agent's recommended timeout for an action, or the default."""
     advised = [dict(each.attributes).get("timeout") for each in metadata.actions if each.name == action]
     return interval_ms_or(advised[0] if advised else None, LIMIT_MS) or LIMIT_MS
 
 
 def check_metadata(metadata: AgentMetadata, name: str) -> Iterator[TrialFinding]:
-    """What tools and people miss in an agent's description of itself."""
+    """Check an agent's metadata for missing or inconsistent entries."""
     if metadata.name != name:
         yield TrialFinding("name in the meta-data", f"it is '{metadata.name}', the file's is '{name}'")
     actions = {action.name: dict(action.attributes) for action in metadata.actions}

@@ -1,4 +1,4 @@
-"""The working copy of a configuration: changed line by line, checked, shown, committed as one change.
+"""Edit, verify and display a working copy of the configuration, and commit it atomically.
 
-Only `commit` writes, to the backend that it is given.
+Only `commit` writes to a backend.
 """

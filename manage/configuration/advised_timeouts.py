@@ -1,4 +1,4 @@
-"""Timeouts that agents advise for their operations."""
+"""Show and apply the operation timeouts that agents recommend."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import LanguageError, did_you_mean
 
 BUILT_IN_TIMEOUT = "20s"
-"""What an operation has for which nobody says anything. Source: Pacemaker Explained, "Operation properties"."""
+"""The timeout that applies if none is configured. Source: Pacemaker Explained, "Operation properties"."""
 
 
 def _primitive(copy: WorkingCopy, name: str) -> Element:
@@ -19,7 +19,7 @@ def _primitive(copy: WorkingCopy, name: str) -> Element:
 
 
 def _advised_timeouts(element: Element) -> dict[str, str] | None:
-    """By operation; None where the agent is not on this node."""
+    """Return the agent's recommended timeout for each operation, or None if the agent is not installed."""
     metadata = read_metadata(element.get("class", ""), element.get("provider", ""), element.get("type", ""))
     if metadata is None:
         return None
@@ -31,9 +31,9 @@ def _advised_timeouts(element: Element) -> dict[str, str] | None:
 
 
 def operation_lines(copy: WorkingCopy, name: str) -> list[str]:
-    """The timeouts and intervals in force for a primitive, with where each is from, and the agent's advice.
+    """List a primitive's operations with their effective timeout, its origin and the agent's recommendation.
 
-    Raises LanguageError for what is no primitive.
+    Raises LanguageError if `name` is not a primitive.
     """
     element = _primitive(copy, name)
     advised = _advised_timeouts(element) or {}
@@ -53,7 +53,7 @@ def operation_lines(copy: WorkingCopy, name: str) -> list[str]:
 
 
 def general_timeout(copy: WorkingCopy) -> str:
-    """What an operation gets that has no timeout of its own."""
+    """Return the timeout for operations that do not set their own."""
     return _op_default(copy) or BUILT_IN_TIMEOUT
 
 

@@ -1,6 +1,6 @@
-"""Whether the agents of primitives exist, and take what they are given.
+"""Check that the agent of each primitive is installed and accepts the configured parameters.
 
-The schema can't know it, and a cluster that starts an agent which is not there only says so as a failure, later.
+Schema validation cannot detect these errors, which would otherwise appear later as failed operations.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ from manage.ground.errors import did_you_mean
 from manage.language.agents import agent_text
 
 _FENCING_OF_THE_CLUSTER = ("provides", "stonith-timeout", "priority")
-"""Parameters of every stonith resource that no fence agent knows."""
+"""Fence device parameters that are meant for the cluster, not the agent."""
 GIVEN_BY_THE_CLUSTER = frozenset({"action", "port", "plug", "nodename"})
-"""Parameters that fence agents require, and that the cluster gives."""
+"""Required fence agent parameters that the cluster supplies itself."""
 SHORT_TIMEOUT = "agent.timeout.short"
 """The code for an explicit timeout below the agent's advice. It is usually deliberate, so the shell omits it."""
 _SAYS_WHOM = frozenset({"pcmk_host_list", "pcmk_host_map", "pcmk_host_check"})
@@ -43,17 +43,17 @@ _UNDERSTOOD_EVERYWHERE = ("OCF_CHECK_LEVEL", "trace_ra", "trace_file")
 
 
 class AgentSource(Protocol):
-    """Who knows the agents that this process can't find, because its environment is another than the executor's."""
+    """A source of metadata for agents that the executor can find but this process, with its environment, cannot."""
 
     def metadata(self, agent: str) -> bytes:
         """The agent's meta-data. Raises crmd.client.ClientError."""
 
 
 def check_agents(copy: WorkingCopy, executor: AgentSource | None, *, whole: bool = False) -> list[Report]:
-    """Report agents that are not on this node, and parameters that are missing or unknown to the agent.
+    """Report agents that are not installed on this node, and missing or unknown parameters.
 
-    Only new and changed primitives are checked unless `whole` is set. Without an executor only those agents are known
-    that this process finds.
+    Only new and changed primitives are checked unless `whole` is set. `executor` is queried for agents that this
+    process cannot find.
     """
     chosen = list(copy.root.iter("primitive")) if whole else changed_primitives(copy)
     units, known = UnitsCheck(copy.cib), _asking(executor)
@@ -72,7 +72,7 @@ def changed_primitives(copy: WorkingCopy) -> list[Element]:
 
 
 def _new_clashes(copy: WorkingCopy, changed: list[Element], known: Known) -> list[Report]:
-    """Values that must be unique and no more are; those that were not before are no reason to refuse a change."""
+    """Report duplicate values of unique parameters. Duplicates that predate the change are only warnings."""
     names = [element.get("id", "") for element in changed]
     found = check_unique(copy.cib, known, names)
     old = [(each.id, each.text) for each in (check_unique(copy.base, known, names) if found else ())]
@@ -80,7 +80,7 @@ def _new_clashes(copy: WorkingCopy, changed: list[Element], known: Known) -> lis
 
 
 def _asking(executor: AgentSource | None) -> Known:
-    """The meta-data of agents on this node, each looked for once."""
+    """Return a cached lookup function for agent metadata, which falls back to the executor."""
 
     @cache
     def known(standard: str, provider: str, kind: str) -> AgentMetadata | None:
@@ -91,7 +91,7 @@ def _asking(executor: AgentSource | None) -> Known:
 
 
 def check_agent(copy: WorkingCopy, element: Element, executor: AgentSource | None) -> list[Report]:
-    """As `check_agents`, about one primitive."""
+    """Check the agent and parameters of a single primitive."""
     return _check_agent(copy, element, _asking(executor), UnitsCheck(copy.cib))
 
 
@@ -107,7 +107,7 @@ def _check_agent(
     in_bundle = next(element.iterancestors("bundle"), None) is not None
     if metadata is None:
         missing = [_missing(element, standard, provider, kind)]
-        # Its image may have it, or a remote machine, whose software members need not have.
+        # The agent may exist only in the bundle's image or on a remote node.
         is_elsewhere = in_bundle or (standard in standards() and standard != "stonith" and remote_nodes(copy.document))
         return as_warnings(missing) if is_elsewhere else missing
     reports = [] if in_bundle else units.about(element.get("id", ""), standard, kind)
@@ -118,12 +118,12 @@ def _check_agent(
 
 
 def as_warnings(reports: list[Report]) -> list[Report]:
-    """The same reports, none of which keeps from anything."""
+    """Return copies of the reports downgraded to warnings, which do not block a commit."""
     return [Report(each.code, "warning", each.text, each.element, each.id) for each in reports]
 
 
 def _short_timeouts(element: Element, metadata: AgentMetadata) -> list[Report]:
-    """Return operations that get less time than the agent advises."""
+    """Return a warning for each operation whose timeout is shorter than the agent recommends."""
     advised: dict[str, str] = {}
     for action in metadata.actions:
         if timeout := dict(action.attributes).get("timeout"):
@@ -162,7 +162,7 @@ def _missing(element: Element, standard: str, provider: str, kind: str) -> Repor
 
 
 def _hasty_stop(copy: WorkingCopy, source: Element, element: Element, metadata: AgentMetadata) -> list[Report]:
-    """A warning of a stop that gets less time than it may need because nobody has said anything."""
+    """Warn if a stop operation uses a default timeout that is shorter than the agent recommends."""
     if (source.get("provider"), source.get("type")) == ("pacemaker", "remote"):
         return []  # the controller closes the connection itself, and no agent runs
     advised = next((dict(each.attributes).get("timeout") for each in metadata.actions if each.name == "stop"), None)
@@ -183,13 +183,13 @@ def _parameters(element: Element, sources: list[Element], standard: str, metadat
     sets = [child for source in sources for child in children(source) if child.tag == "instance_attributes"]
     pairs = [pair for content in sets for pair in descendants(content) if pair.tag == "nvpair"]
     given = {pair.get("name", "") for pair in pairs}
-    # What a reference points to may hold any name.
+    # A referenced set or nvpair may define any parameter.
     by_reference = any(e.get("id-ref") for e in [*sets, *pairs])
     known = {parameter.name for parameter in metadata.parameters}
     identifier = element.get("id", "")
     reports = []
     for parameter in metadata.parameters:
-        # Fence agents mark both names of a parameter as required, the older one too.
+        # Fence agents mark both the current and the deprecated name as required.
         names = {parameter.name, *parameter.same_as}
         names |= {each.name for each in metadata.parameters if parameter.name in each.same_as}
         from_cluster = standard == "stonith" and not names.isdisjoint(GIVEN_BY_THE_CLUSTER)
@@ -217,7 +217,7 @@ def _parameters(element: Element, sources: list[Element], standard: str, metadat
 
 
 def _unfences(metadata: AgentMetadata) -> bool:
-    """Whether a fence agent wants its `on` to be run when a node joins."""
+    """Return whether a fence agent requires its `on` action (unfencing) when a node joins."""
     flags = [dict(action.attributes) for action in metadata.actions if action.name == "on"]
     return any(flag.get(name, "0") not in ("0", "false") for flag in flags for name in ("automatic", "required"))
 
@@ -230,7 +230,7 @@ def _provides_unfencing(sources: list[Element]) -> bool:
 
 
 def belongs_to_one_machine(metadata: AgentMetadata) -> bool:
-    """Whether a fence agent is for the management board of one machine: it needs no name of a node, and lists none."""
+    """Return whether a fence agent controls a single BMC: it requires no plug and cannot list targets."""
     actions = {action.name: dict(action.attributes) for action in metadata.actions}
     places = [parameter for parameter in metadata.parameters if parameter.name in ("plug", "port")]
     on_target = actions.get("on", {}).get("on_target", "0") != "0"
@@ -248,30 +248,29 @@ def _is_general(name: str, standard: str) -> bool:
     return name in _UNDERSTOOD_EVERYWHERE or name.startswith("CRM_meta_")
 
 
-# Whether two resources have a value that only one may have, as an address: the agents' meta-data says which ones.
-#
-# Two such resources take each other's address away as soon as one of them stops, and none has failed.
+# Uniqueness checks. Agent metadata marks the parameters, such as an IP address, that two resources must not share.
+# Stopping one such resource would also remove the other's address.
 
 
 _MOUNT = ("Filesystem", "directory")
-"""Its agent does not call it unique: each node may mount a disk of its own there, by a resource of its own."""
+"""A shared mount point is only a warning, because separate resources may use it on different nodes."""
 Known = Callable[[str, str, str], AgentMetadata | None]
-"""The meta-data of an agent by class, provider and type."""
+"""A function that returns an agent's metadata, given its class, provider and type."""
 
 
 def check_unique(cib: Element, known: Known, changed: Collection[str] | None = None) -> list[Report]:
-    """Report primitives that share such a value; with `changed` only where one of these is among them."""
+    """Report primitives that share the value of a unique parameter. `changed` limits the check to those primitives."""
     found = [_Agent(cib, element) for element in descendants(cib) if element.tag == "primitive"]
     kinds = {each.kind for each in found if changed is None or each.id in changed}
     holders: dict[tuple[str, str, str], list[str]] = {}
     for each in found:
         if each.standard != "ocf" or each.kind not in kinds:
-            continue  # nothing is known of scripts, and fencing devices share what they switch with
+            continue  # Scripts have no such metadata, and fence devices may share hardware.
         metadata = known(each.standard, each.provider, each.kind)
         for parameter in metadata.parameters if metadata is not None else ():
             is_meant = parameter.unique or (each.kind, parameter.name) == _MOUNT
             if is_meant and (value := each.values.get(parameter.name)):
-                # An agent of another provider does the same thing to the same address.
+                # Ignore the provider: agents of the same type manage the same object.
                 holders.setdefault((each.kind, parameter.name, value), []).append(each.id)
     return [
         _report((kind, name), value, names)

@@ -1,4 +1,4 @@
-"""Objects of the configuration as JSON, for scripts: what the XML says, with sets of values as plain mappings."""
+"""Convert configuration objects to JSON, with attribute sets as plain mappings."""
 
 from __future__ import annotations
 
@@ -14,21 +14,21 @@ _SETS = {
     "utilization": "utilization",
     "cluster_property_set": "values",
 }
-"""The words of the shell for what the XML calls its sets."""
+"""The JSON key for each type of attribute set."""
 
 
 def json_of(elements: list[Element], obscure: tuple[str, ...]) -> str:
-    """A list of objects, one for each element; values whose names match a pattern of `obscure` are masked."""
+    """Return the objects as a JSON array, masking values whose names match a pattern in `obscure`."""
     return json.dumps([values_of(element, obscure) for element in elements], indent=2)
 
 
 def values_of(element: Element, obscure: tuple[str, ...]) -> dict[str, object]:
-    """One object of that list."""
+    """Return the JSON value of one configuration object."""
     return {"kind": kind_of(element), **_fields(element, obscure)}
 
 
 def _fields(element: Element, obscure: tuple[str, ...]) -> dict[str, object]:
-    """Attributes as they are; sets of pairs by name; members by id; all else below it in lists by tag."""
+    """Convert an element to a dict of its attributes, attribute sets, member IDs and other children by tag."""
     fields: dict[str, object] = {str(name): str(value) for name, value in element.attrib.items()}
     if element.tag in ("cluster_property_set", "meta_attributes"):
         fields["values"] = _pairs(element, obscure)
@@ -39,7 +39,7 @@ def _fields(element: Element, obscure: tuple[str, ...]) -> dict[str, object]:
         if tag in _SETS and all(inner.tag == "nvpair" for inner in children(child)):
             known = fields.setdefault(_SETS[tag], {})
             assert isinstance(known, dict)
-            # Where a name stands in several sets the first one counts.
+            # If several sets define a name, use the first.
             known.update({name: value for name, value in _pairs(child, obscure).items() if name not in known})
         elif tag in RESOURCES:
             lists.setdefault("members", []).append(child.get("id"))

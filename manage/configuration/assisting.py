@@ -1,4 +1,4 @@
-"""Making a template out of similar primitives, and placing resources together that do not depend on each other."""
+"""The `assist` commands: extract a template from similar primitives, and create a weak colocation."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ def _free_name(copy: WorkingCopy, beginning: str) -> str:
 
 
 def make_template(copy: WorkingCopy, names: list[str]) -> str:
-    """Give primitives of one agent a template, with all that is the same in each of them. Returns its name.
+    """Move the common settings of primitives that share an agent into a new template, and return its ID.
 
-    Nothing changes for the cluster. Raises LanguageError.
+    The effective configuration does not change. Raises LanguageError.
     """
     primitives = [_similar(copy, name) for name in names]
     agents = {tuple(element.get(part, "") for part in _AGENT) for element in primitives}
@@ -59,7 +59,7 @@ def _similar(copy: WorkingCopy, name: str) -> Element:
 
 
 def _plain_set(element: Element, tag: str, referenced: frozenset[str]) -> Element | None:
-    """The set of a kind, if it is the only one and holds under no condition."""
+    """Return the element's attribute set of this type, if it is the only one and has no rules or references."""
     sets = [child for child in children(element) if child.tag == tag]
     if len(sets) != 1 or sets[0].get("id-ref") or sets[0].get("id") in referenced:
         return None
@@ -69,7 +69,7 @@ def _plain_set(element: Element, tag: str, referenced: frozenset[str]) -> Elemen
 def _share_pairs(
     document: Tree, primitives: list[Element], template: Element, tag: str, referenced: frozenset[str]
 ) -> None:
-    """Move the values that all have into the template."""
+    """Move the values that all the primitives share into the template."""
     sets = [content for element in primitives if (content := _plain_set(element, tag, referenced)) is not None]
     if len(sets) != len(primitives):
         return
@@ -91,7 +91,7 @@ def _share_pairs(
 
 
 def _share_operations(document: Tree, primitives: list[Element], template: Element, referenced: frozenset[str]) -> None:
-    """Move the operations that all have into the template."""
+    """Move the operations that all the primitives share into the template."""
     lists = [[e for e in children(element) if e.tag == "operations" and not e.get("id-ref")] for element in primitives]
     if any(len(found) != 1 for found in lists):
         return
@@ -114,7 +114,7 @@ def _share_operations(document: Tree, primitives: list[Element], template: Eleme
 
 
 def _same(content: Element, wanted: Element) -> Element | None:
-    """The element of a list that says the same, whatever its id."""
+    """Return the child of `content` that equals `wanted` apart from its ID, or None."""
     return next((e for e in children(content) if tag_of(e) == tag_of(wanted) and _says(e) == _says(wanted)), None)
 
 
@@ -129,9 +129,10 @@ def _remove_all(document: Tree, elements: list[Element | None]) -> None:
 
 
 def make_weak_bond(copy: WorkingCopy, names: list[str], may: Callable[[str], bool]) -> tuple[str, str] | None:
-    """Place resources together without one stopping for another's failure; returns the constraint and the dummy.
+    """Colocate resources with a dummy resource, so that they run together but fail independently.
 
-    `may` is asked before anything is made; None: it refused. Raises LanguageError.
+    Return the IDs of the constraint and the dummy, or None if the confirmation callback `may` declines. Raises
+    LanguageError.
     """
     for name in names:
         element = copy.find(name)

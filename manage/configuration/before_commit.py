@@ -1,4 +1,4 @@
-"""What is to be known before a working copy is committed: what is wrong with it, what it stops, what follows."""
+"""Pre-commit checks of a working copy: errors, removed running resources and the predicted actions."""
 
 from __future__ import annotations
 
@@ -18,12 +18,11 @@ from manage.configuration.working_copy import WorkingCopy
 
 
 def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] | None = None) -> list[Report]:
-    """What is wrong with a working copy. `agents`: what they find, see `resources_check`.
+    """Return the errors and warnings for a working copy, plus `agents`, the reports from `resources_check`.
 
-    With `since_base` errors that were there before the changes are warnings, since they are no reason to refuse;
-    warnings that were there before are left out.
+    With `since_base`, errors that predate the changes become warnings, and older warnings are omitted.
     """
-    # The working copy is no file: lines of its text would mean nothing to a person.
+    # The working copy is not a file, so line numbers would be meaningless.
     reports = [report.at(0, report.column) for report in _reports(copy.cib)] + (agents or [])
     if not since_base or not reports:
         return reports
@@ -41,20 +40,20 @@ def _reports(cib: Element) -> list[Report]:
 
 
 def stopped_by(copy: WorkingCopy, backend: Backend) -> list[str]:
-    """The resources that run and are no more in the working copy, unless somebody removed them by name and force."""
-    return let_go(copy.base, copy.root, copy.let_go) if backend.live else []  # nothing runs by a file
+    """Return the running resources that the working copy removes, except those deleted explicitly with force."""
+    return let_go(copy.base, copy.root, copy.let_go) if backend.live else []  # a file runs nothing
 
 
 class Consequences(Struct, frozen=True):
-    """What the cluster will do on account of a working copy, in sentences."""
+    """Descriptions of the actions that the cluster will take if a working copy is committed."""
 
     plan: tuple[str, ...]
     interruptions: tuple[str, ...]
-    """Those of them that interrupt what runs, and would not be done without the changes."""
+    """The planned actions that result from the changes and interrupt a running resource."""
 
 
 def consequences(copy: WorkingCopy) -> Consequences:
-    """Ask the policy engine. Where the cluster can't use the configuration nothing follows."""
+    """Run the scheduler to predict the effects of a commit. An unusable configuration gives an empty result."""
     try:
         plan = steps_of(copy.document)
     except CibError:

@@ -1,4 +1,4 @@
-"""Reports in the words that Pacemaker's `crm_verify` has for them, which programs look for in its XML output."""
+"""Format reports with the wording of Pacemaker's `crm_verify`, which programs match in its XML output."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ _NO_FENCING = (
     "with the fencing-enabled option. NOTE: Clusters with shared data need fencing to ensure data integrity."
 )
 _NOT_USED = frozenset({"clone.promotable", "template.kind"})
-"""Mistakes for which the whole resource is left out."""
+"""The report codes for which the whole resource is ignored."""
 
 
 def classic_lines(reports: Iterable[Report]) -> list[str]:
-    """Return the lines of the reports; what Pacemaker has no sentence for is told in ours."""
+    """Return the output lines for the reports, using Pacemaker's wording where it has one."""
     lines: list[str] = []
     for report in reports:
         lines.append(f"{report.severity}: {_sentence(report)}")

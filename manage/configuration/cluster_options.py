@@ -1,6 +1,6 @@
-"""What each option is for, as programs and people ask for it: `--list-options` of crm_attribute and crm_resource.
+"""List option metadata as text or XML, for `--list-options` of crm_attribute and crm_resource.
 
-Source: Pacemaker Explained, "Cluster options", for names, types and defaults; the form is that of its meta-data.
+Names, types and defaults follow Pacemaker Explained, "Cluster options". The format matches Pacemaker's.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from manage.ground.envelope import XmlTag
 
 
 class OptionList(Struct, frozen=True):
-    """Options of one kind; programs know the list by its name."""
+    """A category of options. `name` identifies it in the XML output."""
 
     name: str
     title: str
@@ -42,11 +42,11 @@ OF_DEVICES = OptionList(
     DEVICE_PARAMETERS,
 )
 _TYPES = {"time_of_day": "string"}
-"""Kinds of ours that the schema of Pacemaker's answers does not have (xml/api/options-*.rng)."""
+"""Substitutes for option types that Pacemaker's output schema (xml/api/options-*.rng) lacks."""
 
 
 def _listed(kind: OptionList) -> Iterator[tuple[str, Setting]]:
-    """Yield each option by each of its names, without the marks that programs leave for themselves."""
+    """Yield each option once per name, omitting internal options."""
     for option in kind.options:
         for name in () if option.private else option.names:
             yield name, option
@@ -75,7 +75,7 @@ def options_xml(kind: OptionList = OF_CLUSTER) -> XmlTag:
 
 
 def options_text(kind: OptionList = OF_CLUSTER, *, everything: bool) -> str:
-    """Return the options for people; `everything`: those as well that hardly anybody needs or that have new names."""
+    """Return the options as text. `everything` includes advanced and deprecated options."""
     needed: list[str] = []
     advanced = ["  * ADVANCED:", ""]
     old = ["  * DEPRECATED:", ""]

@@ -1,4 +1,4 @@
-"""Writing a working copy as one change on top of what is in force by then."""
+"""Commit a working copy as one patch, merged with any concurrent changes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from manage.configuration.working_copy import WorkingCopy
 
 
 class Conflict(Exception):
-    """Somebody else changed the same object since the working copy was read; `objects` names them."""
+    """Another writer changed the same objects after the working copy was read. `objects` names them."""
 
     def __init__(self, objects: list[str]) -> None:
         super().__init__(
@@ -26,7 +26,7 @@ class Conflict(Exception):
 
 
 def rebased(copy: WorkingCopy, current: Element) -> Document:
-    """The document in force with this working copy's changes in it, and in its journal. Raises Conflict."""
+    """Return the current CIB with the working copy's changes applied and journalled. Raises Conflict."""
     document, clashes = merged(copy, current)
     if clashes:
         raise Conflict([clash.name for clash in clashes])
@@ -35,12 +35,12 @@ def rebased(copy: WorkingCopy, current: Element) -> Document:
 
 def commit(copy: WorkingCopy, backend: Backend, force: bool = False) -> None:
     """Write the changes as one patch. Raises Conflict, BackendError."""
-    # A change of the schema is one of the outermost element, which has the numbers of the status too.
+    # A schema change modifies the root element, whose version counters change with the status, so reread the CIB.
     is_known = copy.cib.items() == copy.base.items() and backend.has_configuration_of(copy.base)
     current = without_status(copy.base if is_known else read_cib(backend))
     changes = compare_by_journal(current, rebased(copy, current))
     if changes:
-        # Without versions in it: it applies to this configuration whatever happened to the status meanwhile.
+        # The patch has no version numbers, so it still applies if the status has changed.
         backend.apply([Request(op="patch", xml=Patch(changes=changes).to_xml())], force=force)
 
 
@@ -55,7 +55,7 @@ def _all(root: Element) -> dict[tuple[str, str], str]:
 
 
 def _own_text(element: Element) -> str:
-    """An object's text with its members by name only: a change inside a member is not its container's."""
+    """Serialise an object with its members reduced to IDs, so that editing a member does not change its parent."""
     if element.tag not in CONTAINERS:
         return to_canonical(element)
     copy = clone(element)

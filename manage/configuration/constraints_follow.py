@@ -1,7 +1,7 @@
-"""What refers to a resource follows it into and out of groups and clones.
+"""Update constraints, tags and ACLs when resources move into or out of groups and clones.
 
-It is told from how resources stood in each other before a change and after it, so that a typed line, an edited text
-and a loaded file come to the same. Each constraint that changes, or that can't follow, has a sentence.
+The updates are derived by comparing the resource hierarchy before and after a change, so typed, edited and loaded
+configurations behave alike. Each constraint that is changed, or cannot be updated, produces a notice.
 """
 
 from __future__ import annotations
@@ -29,37 +29,40 @@ from manage.configuration.sections import RESOURCES, configuration_in, kind_of, 
 
 
 class Everything:
-    """What has to be looked at for any change."""
+    """A scope for reference updates that covers the whole configuration."""
 
     def __init__(self, document: Tree) -> None:
         self._document = document
 
     def nesting(self) -> Nesting:
-        """The resources as they are now."""
+        """Return the current hierarchy of all resources."""
         return Nesting.of(configuration_in(self._document.root))
 
     def referring(self) -> list[Element]:
-        """The constraints and tags."""
+        """Return all constraints and tags."""
         root = configuration_in(self._document.root)
         return [*constraints_of(root), *tags_of(root)]
 
 
 class Around:
-    """What one new object can concern, so that each line of a long text costs the same."""
+    """A scope for reference updates that covers only the objects related to one new object.
+
+    It keeps the cost per line constant when a long configuration is entered.
+    """
 
     def __init__(self, index: NameIndex, name: str, members: tuple[str, ...]) -> None:
-        """`members`: the resources that it takes in."""
+        """`members` lists the resources that the new object `name` contains."""
         self._index, self._name, self._members = index, name, members
 
     def nesting(self) -> Nesting:
-        """All that is in one container with the object, with its members, or with what it or its tags name."""
+        """Return the hierarchy around the new object, its members, and the resources that it or its tags refer to."""
         own = self._index.objects(self._name)
         named = [reference.name for each in (*own, *self._tags_named_by(own)) for reference in references_of(each)]
         found = (each for name in (self._name, *self._members, *named) for each in self._index.objects(name))
         return Nesting(dict.fromkeys(outermost(each) for each in found if each.tag in RESOURCES))
 
     def referring(self) -> list[Element]:
-        """The object and its tags; what may mean a resource that it takes in; the constraints of all these tags."""
+        """Return the constraints and tags that the new object can affect, directly or through a tag or pattern."""
         index, own = self._index, self._index.objects(self._name)
         found = [*(each for each in own if each.tag not in (*RESOURCES, "node")), *self._tags_named_by(own)]
         if names := self._moved_names():
@@ -69,7 +72,7 @@ class Around:
         return sorted(in_order(list(dict.fromkeys(found))), key=lambda each: each.tag == "tag")
 
     def may_follow(self, names: Iterable[str]) -> bool:
-        """Before the object is there, which names these: whether there is anything to look at. Mostly there is not."""
+        """Return whether adding the object, which refers to `names`, could require any update. It rarely does."""
         index = self._index
         if index.is_named(self._name):
             return True
@@ -80,7 +83,7 @@ class Around:
         return bool(moved) and (bool(index.with_patterns()) or any(index.is_named(name) for name in moved))
 
     def _moved_names(self) -> list[str]:
-        """The ids and the templates of the resources that it takes in."""
+        """Return the IDs and templates of the resources that move into the new object."""
         wholes = (whole for name in self._members for whole in self._index.all_with_id(name) if whole.tag in RESOURCES)
         moved = (each for whole in wholes for each in (whole, *objects_in(whole)))
         return [name for each in moved for name in (each.get("id"), each.get("template")) if name]
@@ -91,12 +94,13 @@ class Around:
 
 
 class Following:
-    """Made before a `configuration` is changed; `catch_up` is for afterwards."""
+    """Updates references to resources that change their parent. Create it before a change; call `catch_up` after."""
 
     def __init__(self, document: Tree, scope: Around | None, *, may_add: bool = True, equips: bool = False) -> None:
-        """`may_add`: whether constraints may be made, which a text that is to be the whole configuration forbids.
+        """Record the hierarchy and references before the change.
 
-        `equips`: whether who leaves a container gets copies of its constraints. A text has said what he is to have.
+        `may_add` allows new constraints; it is false when a text replaces the whole configuration. `equips` copies a
+        parent's constraints to a member that leaves it.
         """
         self._document, self._may_add, self._equips = document, may_add, equips
         self._scope = scope or Everything(document)
@@ -110,7 +114,7 @@ class Following:
         self._said: list[str] = []
 
     def catch_up(self) -> list[str]:
-        """Let constraints, tags and permissions mean what they meant; returns what was done and what could not be."""
+        """Update constraints, tags and permissions so that they keep their meaning, and return notices for the user."""
         before, after = self._before, self._scope.nesting()
         self._after = after
         for name in before:
@@ -140,7 +144,7 @@ class Following:
         return (element.get("id", ""), name) in self._named
 
     def _successors(self, primitives: list[str]) -> list[str]:
-        """Primitives by the outermost resources that consist of them alone."""
+        """Return the outermost resources that together consist of exactly these primitives."""
         after, all_of_them = self._after, set(primitives)
         wholes = (
             next(each for each in (*after.containers(name), name) if all_of_them.issuperset(after.primitives(each)))
@@ -148,10 +152,10 @@ class Following:
         )
         return list(dict.fromkeys(wholes))
 
-    # --- a container is gone
+    # --- a group or clone was removed
 
     def _hand_down(self, container: str) -> None:
-        """What was about a group or clone is about what it held."""
+        """Redirect the references to a removed group or clone to its former members."""
         heirs = self._successors([name for name in self._before.primitives(container) if name in self._after])
         if not heirs:
             self._said += drop_references(self._document, container)
@@ -172,7 +176,7 @@ class Following:
                 self._add(made, element, heir)
 
     def _add(self, made: Element, model: Element, name: str) -> None:
-        """Let a copy of a constraint or permission stand beside it, unless the same is there already."""
+        """Add a copy of a constraint or permission with unique IDs, unless an equivalent one exists."""
         section = parent_of(model)
         assert section is not None
         if any(_meaning(each) == _meaning(made) for each in self._naming(name, children(section))):
@@ -192,7 +196,7 @@ class Following:
     # --- a member leaves a container that stays, or joins a group
 
     def _let_leave(self, container: str) -> None:
-        """Who leaves takes along what he depends on, or is told that he loses it. What depends on the rest stays."""
+        """Copy a parent's dependencies to the members that left it, or report that they no longer apply."""
         before, after = self._before, self._after
         gone = [name for name in before.primitives(container) if name in after]
         gone = [name for name in gone if container not in after.containers(name)]
@@ -211,7 +215,9 @@ class Following:
                     self._said.append(f"{_title(element)} stays with tag {tag}: it does not hold for {name} any more")
 
     def _join(self, name: str) -> None:
-        """In a group its order and place hold: what says the same, and what came along from another group, goes."""
+        """For a resource that joined a group, remove constraints that the group implies or that it inherited
+        earlier.
+        """
         after = self._after
         group = next((each for each in after.containers(name) if after[each].tag == "group"), "")
         if not group or group in self._before.containers(name):
@@ -232,7 +238,7 @@ class Following:
         return any(made is not None and _meaning(made) == _meaning(element) for made in copies)
 
     def _among_members(self, constraint: Element, whole: str) -> None:
-        """A constraint between parts of one resource, which can't be kept as such."""
+        """Remove a constraint between members of one resource if it is redundant, and otherwise warn about it."""
         if self._is_implied(constraint):
             self._document.remove(constraint)
             self._said.append(f"{_title(constraint)} removed: {whole} says the same")
@@ -240,7 +246,7 @@ class Following:
             self._said.append(f"{_title(constraint)} can't follow: it is between parts of {whole}; change or delete it")
 
     def _is_implied(self, constraint: Element) -> bool:
-        """Whether a constraint says no more than the group that has all which it names."""
+        """Return whether a constraint is already implied by the group that contains all its resources."""
         after, references = self._after, references_of(constraint)
         names = [each.name for each in references]
         if any(name not in after for name in names) or len({after.outermost(name) for name in names}) > 1:
@@ -250,7 +256,7 @@ class Following:
         if constraint.tag != "rsc_order" or any(each.mark not in ("", "start") for each in references):
             return False
         order = after.primitives(after.outermost(names[0]))
-        # A group that is named beside a member stands for its other members.
+        # A group that is listed together with one of its members represents its other members.
         parts = [each for name in names for each in after.primitives(name) if each == name or each not in names]
         places = [order.index(each) for each in parts]
         return places == sorted(places)
@@ -258,7 +264,7 @@ class Following:
     # --- a resource is in a clone
 
     def _name_clones(self) -> None:
-        """Of what is cloned there are only instances, which no constraint can name: they name the clone."""
+        """Redirect references from newly cloned resources to their clones, as constraints cannot refer to instances."""
         after = self._after
         used = {reference.name for each in self._constraints() for reference in references_of(each)}
         for element in self._scope.referring():
@@ -281,7 +287,10 @@ class Following:
                 self._document.insert(element, clone(part))
 
     def _is_newly_hidden(self, element: Element, name: str, used: set[str]) -> bool:
-        """`used`: what constraints name. Other tags are for commands, which can name anything."""
+        """Return whether this change made a reference point to a resource inside a clone.
+
+        `used` holds the names that constraints refer to. Other tags serve only commands and may refer to any resource.
+        """
         if self._after.nameable(name) == name:
             return False
         if element.tag == "tag" and (element.get("id") not in used or element.get("id") not in self._used):
@@ -301,7 +310,7 @@ class Following:
 
 
 def pattern_changes(constraint: Element, old: str, new: str) -> list[str]:
-    """What is to be said of a constraint with a pattern when the outermost id of a resource becomes another."""
+    """Return a notice if a resource's new top-level ID changes whether a constraint's pattern matches it."""
     held, holds = matches(constraint, old), matches(constraint, new)
     if held and not holds:
         return [f"{_title(constraint)} can't follow: its pattern matches {old}, but not {new}"]
@@ -318,17 +327,17 @@ def _keeps_apart(element: Element) -> bool:
 
 
 def _heirs_in(reference: Reference, heirs: list[str]) -> list[str]:
-    """Which of the former members of a container stand for it."""
+    """Return the former members that replace a removed group or clone in a reference."""
     if reference.attribute == "with-rsc" and not _keeps_apart(reference.element):
-        return heirs[:1]  # nothing can be with all of them once they part
+        return heirs[:1]  # The former members may now run on different nodes.
     holder = parent_of(reference.element)
     if reference.is_listed and holder is not None and is_false(holder.get("require-all")):
-        return heirs[-1:]  # any one is enough there, and the last one meant that all run
+        return heirs[-1:]  # Any set member suffices, and the group ran only once its last member did.
     return heirs
 
 
 def _copy_for(element: Element, container: str, name: str) -> Element:
-    """The same about another resource, with ids that end in its name."""
+    """Copy a constraint or permission for the resource `name`, appending that name to its IDs."""
     made = clone(element)
     for part in descendants(made):
         if part.tag not in REFERENCES and part.get("id"):
@@ -340,7 +349,7 @@ def _copy_for(element: Element, container: str, name: str) -> Element:
 
 
 def _inherited(element: Element, container: str, name: str) -> Element | None:
-    """What a constraint says that a container depends on, said of a former member; None where it says nothing such."""
+    """Return a copy of a parent's constraint for a former member, or None unless the parent is the dependent side."""
     own = next(each for each in references_of(element) if each.name == container)
     if own.mark not in ("", "start", "Started") or any(each.name == name for each in references_of(element)):
         return None
@@ -361,7 +370,10 @@ def _inherited(element: Element, container: str, name: str) -> Element | None:
 
 
 def _with_clones(element: Element, nesting: Nesting, hidden: set[str]) -> Element | None:
-    """A constraint or tag that names the clones of some resources; None where it would relate a clone to itself."""
+    """Return a copy of a constraint or tag that refers to the clones of the `hidden` resources.
+
+    Return None if the result would relate a clone to itself.
+    """
     made = clone(element)
     clones = {nesting.nameable(name) for name in hidden}
     seen: list[tuple[str, str]] = []
@@ -381,7 +393,7 @@ def _with_clones(element: Element, nesting: Nesting, hidden: set[str]) -> Elemen
 
 
 def _meaning(element: Element) -> list[tuple[str, list[tuple[str, str]]]]:
-    """What two elements share that differ in their own ids alone."""
+    """Return a comparison key for an element that ignores its own IDs."""
     return [
         (tag_of(part), sorted((k, v) for k, v in part.items() if k != "id" or part.tag in REFERENCES))
         for part in descendants(element)

@@ -1,4 +1,4 @@
-"""The dependencies of a configuration as a Graphviz text."""
+"""Render resources and constraints as a Graphviz graph."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ def _name(text: str) -> str:
 
 
 def dot_of(copy: WorkingCopy) -> str:
-    """A digraph: resources in their groups and clones, orders as arrows, colocations dashed, locations dotted."""
+    """Return a DOT graph of the resources, with solid edges for orders, dashed for colocations, dotted for
+    locations.
+    """
     lines = ["digraph cluster {", "  rankdir=LR;", "  node [shape=box];"]
     for element in copy.objects():
         parent = element.getparent()

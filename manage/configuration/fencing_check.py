@@ -1,4 +1,4 @@
-"""Whether each node can be fenced, as far as the configuration tells: found out before a node is lost, not after."""
+"""Check that the configuration allows every node to be fenced, so that gaps are found before a node fails."""
 
 from __future__ import annotations
 
@@ -58,13 +58,13 @@ def check_fencing(document: Document) -> Iterable[Report]:
 
 
 def unreached_nodes(fencing: DevicesChanged, members: list[str], names: Iterable[str]) -> list[str]:
-    """Those of some nodes that neither a device nor their own watchdog would reset."""
+    """Return the nodes in `names` that neither a device nor their own watchdog can fence."""
     own = _by_watchdog(fencing, members)
     return [name for name in names if name not in own and _why_not(name, fencing.devices, fencing.levels)]
 
 
 def devices_for(fencing: DevicesChanged, name: str) -> list[Device]:
-    """The devices that reach a node, as far as that can be known without asking them."""
+    """Return the devices that may be able to fence a node, judging by the configuration alone."""
     return [device for device in fencing.devices if may_fence(device, name)]
 
 
@@ -84,7 +84,7 @@ def watchdog_nodes(document: Document) -> list[str]:
 
 
 def _by_watchdog(fencing: DevicesChanged, names: list[str]) -> list[str]:
-    """The nodes that may count as reset by their own watchdog, as far as the configuration says."""
+    """Return the nodes to which watchdog fencing applies. It requires at least three members."""
     if not fencing.watchdog_ms or len(names) <= TWO_NODES:
         return []
     hosts = fencing.watchdog_hosts
@@ -92,7 +92,7 @@ def _by_watchdog(fencing: DevicesChanged, names: list[str]) -> list[str]:
 
 
 def _check_names(device: Device, names: list[str]) -> Iterable[Report]:
-    """The nodes that a device names have to be there: a slip of the pen leaves the real one without a device."""
+    """Warn about unknown nodes in a device's host list. A misspelt name leaves the real node without a device."""
     if configured_check(device) != "static-list":
         return
     for named in static_names(device):
@@ -115,11 +115,11 @@ def _check_levels(document: Document, names: list[str]) -> Iterable[Report]:
 
 
 def _check_use(devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...], names: list[str]) -> Iterable[Report]:
-    """A device that answers for nobody is taken for protection that is not there."""
+    """Warn about devices that are unused or ineffective, and so give a false sense of protection."""
     try:
         levels_of = {name: levels_for(name, levels) for name in names}
     except UnreadableLevel:
-        return  # told as an error of that level
+        return  # Reported elsewhere, as an error in that level.
     for device in devices:
         reached = [name for name in names if may_fence(device, name)]
         text = ""
@@ -149,7 +149,7 @@ def _is_used(device: Device, levels: list[TopologyLevel] | None) -> bool:
 
 
 def _is_late(device: Device, name: str, devices: tuple[Device, ...], levels: list[TopologyLevel] | None) -> bool:
-    """Whether a device that switches something acts on a node before this one has listened, or together with it."""
+    """Return whether another device would fence the node before, or in the same level as, this kdump device."""
     if levels is None:
         return not single_devices(name, devices)[0].only_listens
     listening = {each.id for each in devices if each.only_listens}
@@ -157,12 +157,12 @@ def _is_late(device: Device, name: str, devices: tuple[Device, ...], levels: lis
 
 
 def single_devices(name: str, devices: Iterable[Device]) -> list[Device]:
-    """Those that may fence a node, in the order in which they are tried where it has no levels."""
+    """Return the devices that may fence a node, in the order in which they are tried if it has no levels."""
     return [device for (device,) in device_sets([each for each in devices if may_fence(each, name)], None)]
 
 
 def _has_capitals(device: Device) -> bool:
-    """Whether a plugin would not find a node in its own list, where what is behind a colon is another's name."""
+    """Return whether a classic plugin's hostlist has upper-case node names. Text after a colon is ignored."""
     nodes = [each.partition(":")[0] for each in parse_host_list(device.parameters.get("hostlist", ""))]
     return not device.agent.startswith("fence_") and any(node != node.lower() for node in nodes)
 
@@ -172,12 +172,12 @@ def _is_enough(device: Device, levels: list[TopologyLevel] | None) -> bool:
 
 
 def _why_not(name: str, devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...]) -> str:
-    """Why nothing can fence a node; empty where something may."""
+    """Return the reason why no device can fence a node, or an empty string if one may."""
     usable = [device for device in devices if may_fence(device, name)]
     try:
         mine = levels_for(name, levels)
     except UnreadableLevel:
-        return ""  # told as an error of that level
+        return ""  # Reported elsewhere, as an error in that level.
     if not usable:
         return "no fencing device names it in pcmk_host_list or pcmk_host_map"
     ways = device_sets(usable, mine)

@@ -1,4 +1,4 @@
-"""Options that a line has from an older version: they get the names and places that they would get in a cib.xml."""
+"""Convert obsolete options in crm lines to their current names and sections, as a CIB schema upgrade would."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ _FAILURE_STICKINESS = "default-resource-failure-stickiness"
 
 
 def bring_up_to_date(document: Tree, changed: Element | None = None) -> list[str]:
-    """Upgrade what no configuration of this version can have; returns a sentence for each change that must be known.
+    """Convert the options that the current schema no longer allows, and return notices for the user.
 
-    `changed`: the only object that can have such things.
+    If `changed` is given, only that object is searched for them.
     """
     cib = document.root
     sets = _option_sets(cib) if changed is None else [changed] if changed.tag == "cluster_property_set" else []
@@ -26,7 +26,7 @@ def bring_up_to_date(document: Tree, changed: Element | None = None) -> list[str
         return []
     if is_former(cib.get("validate-with", "")):
         return []
-    # An upgrade keeps no journal.
+    # The upgrade bypasses the journal, so run it on a copy.
     upgraded, configuration = shell_of(cib), clone(configuration_in(cib))
     upgraded.append(configuration)
     said = _upgrade(upgraded)
@@ -63,6 +63,6 @@ def _is_old(name: str, value: str) -> bool:
 
 
 def _name_as_usual(cib: Element, holder: Element, usual: str) -> None:
-    """A set that the upgrade has made gets the name that a line without one would give it."""
+    """Give an attribute set that the upgrade created the shell's default ID, if that ID is free."""
     if holder.get("id", "").startswith("_2TO3_") and find_by_id(cib, usual) is None:
         holder.set("id", usual)

@@ -1,4 +1,4 @@
-"""Whether the image of a bundle has the programs without which no agent works in it."""
+"""Check that a bundle's container image has the programs that resource agents need."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ from cib.tree.xml import Element, to_line
 from cib.values.reports import Report
 
 NEEDED = ("grep", "awk", "ps", "cat")
-"""Beside `sh`."""
+"""The programs that agents need in addition to `sh`."""
 LIMIT_S = 20.0
 _RUNTIMES = ("podman", "docker")
 _NOT_EXECUTED = (126, 127)
-"""Exit codes of both runtimes."""
+"""The exit codes of podman and docker for a command that could not be executed."""
 _PROGRAMS = (PurePosixPath("/bin"), PurePosixPath("/usr/bin"))
 _LOOK = 'for name; do command -v "$name" >/dev/null || echo "$name"; done'
 
 
 def check_images(cib: Element, before: Element | None = None) -> list[Report]:
-    """Warnings for the bundles with a primitive, but for those that were the same `before`.
+    """Warn about missing programs in the image of each bundle that has a primitive and differs from `before`.
 
-    Nothing is said of an image that this node does not have: none is fetched for this.
+    Images that are not on this node are skipped, not pulled.
     """
     same = {to_line(each) for each in before.iter("bundle")} if before is not None else set()
     reports = []
@@ -42,7 +42,10 @@ def _mounts_programs(bundle: Element) -> bool:
 
 
 def _missing(runtime: str, image: str) -> list[str]:
-    """The image runs without the bundle's options, storage and network: a look must not touch what those give."""
+    """Return the required programs that an image lacks.
+
+    The test container gets none of the bundle's options, storage or network, so it cannot affect them.
+    """
     options = ["--rm", "--pull=never", "--network=none", "--entrypoint=/bin/sh"]
     command = [runtime, "run", *options, "--", image, "-c", _LOOK, "sh", *NEEDED]
     try:

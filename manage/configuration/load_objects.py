@@ -1,4 +1,4 @@
-"""Changing many objects of a working copy at once: loading a text, and taking back one that was edited."""
+"""Apply many objects to a working copy at once, for the `load`, `edit` and `filter` commands."""
 
 from __future__ import annotations
 
@@ -22,11 +22,13 @@ from manage.language.objects import Bundle, ConfigurationObject, Container, Moni
 def load_objects(
     copy: WorkingCopy, things: list[ConfigurationObject], method: str, remarks: Sequence[tuple[str, ...]] = ()
 ) -> None:
-    """`load`: replace (all but nodes), update (by name) or push (update, then remove what is lacking).
+    """Load parsed objects into a working copy atomically. Raises LanguageError.
 
-    `remarks`: what stands above each of the things. Objects get the order of the text; those that were there keep
-    theirs, also where all are replaced by a text in the order of `show`, which says nothing about it.
-    Raises LanguageError and changes nothing.
+    `method` is `replace` (everything except nodes), `update` (by name) or `push` (update, and remove unlisted objects).
+    `remarks` holds each object's comments.
+
+    New objects follow the order of the text, and existing objects keep their order. `replace` also reorders existing
+    objects, unless the text is sorted as by `show` and so carries no order.
     """
     with copy.whole(), copy.following(may_add=method == "update"):
         order = keys_of(copy.root)
@@ -51,10 +53,9 @@ def replace_objects(
     things: list[ConfigurationObject],
     remarks: Sequence[tuple[str, ...]] = (),
 ) -> None:
-    """What `edit` and `filter` do: objects that were chosen become what the text says; those it lacks go.
+    """Atomically replace the chosen objects with edited ones, deleting any that are missing. Raises LanguageError.
 
-    Members of groups and clones are free while the change is made, so that they can change places.
-    Raises LanguageError and changes nothing.
+    Members of groups and clones are detached first, so that the edit can move them between parents.
     """
     with copy.whole(), copy.following():
         order = keys_of(copy.root)
@@ -65,17 +66,17 @@ def replace_objects(
             if element.tag in CONTAINERS:
                 free_members(copy.document, element)
         for element in chosen:
-            if element not in staying and parent_of(element) is not None:  # it may have gone with another one
-                remove_object(copy, element, force=True)  # what runs is asked about when this is committed
+            if element not in staying and parent_of(element) is not None:  # It may already be removed.
+                remove_object(copy, element, force=True)  # The commit asks about running resources.
         with _loading(copy, former, exactly=True):
             _put_each(copy, things, remarks)
         arrange(copy.document, order)
 
 
 def take_xml(copy: WorkingCopy, source: Element, shown: list[Element]) -> None:
-    """Let the objects of another `configuration` take the place of those with their ids, or be added.
+    """Atomically add or replace, by ID, the objects of another `configuration` element. Raises LanguageError.
 
-    `shown`: what goes where the other one lacks it. Raises LanguageError and changes nothing.
+    Objects in `shown` that are missing from `source` are deleted.
     """
     with copy.whole(), copy.following():
         there = {_key(element) for element in descendants(source)}
@@ -102,14 +103,14 @@ def _loading(copy: WorkingCopy, former: dict[str, Element], exactly: bool = Fals
 def _remove_others(copy: WorkingCopy, things: list[ConfigurationObject]) -> None:
     kept = {name_of(thing) for thing in things}
     for element in [e for e in copy.objects() if e.tag != "node" and object_id(e) not in kept]:
-        if parent_of(element) is not None:  # it may have gone with another one
+        if parent_of(element) is not None:  # It may already be removed.
             remove_object(copy, element, force=True)
 
 
 def _put_each(
     copy: WorkingCopy, things: list[ConfigurationObject], remarks: Sequence[tuple[str, ...]]
 ) -> list[Element]:
-    """Take in objects, members before what contains them; returns their elements in the order of the text."""
+    """Add the objects, members before their parents, and return their elements in text order."""
     assert copy.loading is not None
     loading = copy.loading
     owners: list[ConfigurationObject] = []
@@ -141,15 +142,15 @@ def _put_remarks(
 
 
 def _close_references(copy: WorkingCopy, loading: Loading, owners: list[ConfigurationObject]) -> None:
-    """What a text refers to must be there when all of it was taken in. Raises LanguageError.
+    """Resolve forward references once the whole text is loaded. Raises LanguageError.
 
-    `owners`: whose references they are.
+    `owners` holds the object that contains each reference.
     """
     ids = ids_in(copy.root) if loading.open_references else set()
     meant: dict[str, str] = {}
     for asked, owner in zip(loading.open_references, owners, strict=True):
         if asked.reference in ids or asked.reference in meant:
-            continue  # even if it is no such element: the text says what the CIB had
+            continue  # Accept any element type, because the text may reproduce an existing CIB.
         try:
             meant[asked.reference] = asked.resolve(copy.root)
         except LanguageError as error:
@@ -161,7 +162,7 @@ def _close_references(copy: WorkingCopy, loading: Loading, owners: list[Configur
 
 
 def _refuse_second(thing: ConfigurationObject, names: set[str]) -> None:
-    """Of two objects of one name in a text the first would get lost."""
+    """Reject a second object with the same ID, which would silently overwrite the first."""
     if isinstance(thing, (Properties, Node, Monitor, RawXml)):
         return
     if thing.id in names:

@@ -1,4 +1,4 @@
-"""Taking texts and documents into a working copy."""
+"""Read configuration files in crm syntax or XML for loading into a working copy."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from manage.language.script import line_at, logical_lines
 
 
 def load_xml(copy: WorkingCopy, data: bytes, name: str, method: str = "replace") -> None:
-    """Take in a document: its objects only (update), or all of it in place of what is there. Raises Failure."""
+    """Load a CIB into a working copy, updating objects or replacing the whole configuration. Raises Failure."""
     source = configuration_of(data, name)
     if method == "update":
         take_xml(copy, source, [])
@@ -44,14 +44,14 @@ def configuration_of(data: bytes, name: str) -> Element:
 
 _COMMANDS = ("commit", "verify", "configure", "exit", "quit", "bye", "end", "up", "cd", "modgroup", "delete", "erase",
              "rename", "show", "save", "load")  # fmt: skip
-"""What texts have that were typed at the prompt, or written for it."""
+"""Shell commands that indicate that a file is a crm script, not a configuration."""
 
 
 _PARTS = ("params", "meta", "op", "operations", "utilization", "attributes", "rule")
 
 
 class LoadedObject(Struct, frozen=True):
-    """An object of a text: the number of its line, and the remarks above it."""
+    """A parsed object with its line number and the comments above it."""
 
     line: int
     thing: ConfigurationObject
@@ -59,7 +59,7 @@ class LoadedObject(Struct, frozen=True):
 
 
 def parse_text(text: str, source: str) -> list[LoadedObject]:
-    """The objects of a text. Raises Failure that lists every faulty line."""
+    """Parse a configuration in crm syntax. Raises a Failure that lists every invalid line."""
     entries: list[LoadedObject] = []
     remarks: list[str] = []
     problems: list[str] = []
@@ -82,13 +82,13 @@ def parse_text(text: str, source: str) -> list[LoadedObject]:
         sentence = f"{source} has lines that cannot be understood; nothing was taken over"
         raise Failure(exit_codes.ERROR, sentence, tuple(problems))
     if remarks and entries:
-        last = entries.pop()  # nothing follows that they could belong to
+        last = entries.pop()  # Attach trailing comments to the last object.
         entries.append(LoadedObject(last.line, last.thing, (*last.remarks, *remarks)))
     return entries
 
 
 def _hint(word: str, is_first: bool) -> str:
-    """What is often the reason why a word can't stand where it does: a backslash that is missing, or too many."""
+    """Return a hint if a syntax error is probably caused by a missing or misplaced backslash."""
     if word.startswith("\\"):
         return " (a backslash continues a line only where nothing follows it)"
     if not is_first and is_object_word(word):

@@ -1,4 +1,4 @@
-"""Text that `show` printed and somebody loads again: a masked value must not become the value."""
+"""Restore masked secrets when the output of `show` is loaded again, so that the mask is not stored."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from manage.language.secret_values import MASK, is_masked, masked_text
 
 
 def unmask(element: Element, *known: Element) -> list[str]:
-    """Put the values that are known in the place of masks; returns a sentence about each mask.
+    """Replace masked values with the real ones, and return a notice for each.
 
-    `known`: documents that may have the object as it was, the first one counts.
+    `known` lists the documents to search for the previous values, in order.
     """
     said = []
     identifier = element.get("id", "")
@@ -18,7 +18,7 @@ def unmask(element: Element, *known: Element) -> list[str]:
         if pair.tag != "nvpair" or not (now == MASK or (MASK in now and is_masked("", now))):
             continue
         before = next((value for root in known if (value := _value(root, identifier, pair)) not in (None, now)), None)
-        # What is kept of an interrupted edit has only the password masked; the words around it may be new.
+        # A saved interrupted edit masks only the password. The text around it may have changed.
         if before is None or (now != MASK and masked_text(before) != now):
             said.append(f"{name} of {identifier} has the value {MASK}, which show prints for secrets: set the real one")
         else:
@@ -28,7 +28,7 @@ def unmask(element: Element, *known: Element) -> list[str]:
 
 
 def _value(root: Element, identifier: str, pair: Element) -> str | None:
-    """The value of that name in a set of the same kind of the object with this id."""
+    """Return the value of the corresponding nvpair of the object `identifier` in another document, or None."""
     element, around = find_by_id(root, identifier), parent_of(pair)
     if element is None or around is None:
         return None

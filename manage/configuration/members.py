@@ -1,4 +1,4 @@
-"""Which resources a group, clone or bundle holds, and in which order."""
+"""Change the members of a group, clone or bundle."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def set_members(copy: WorkingCopy, container: Element, members: tuple[str, ...]) -> None:
-    """Let a group, clone or bundle have these members, in this order; others go back to the resources."""
+    """Set the ordered members of a group, clone or bundle. Former members become top-level resources."""
     kind = kind_of(container)
     allowed = ("primitive",) if kind in ("group", "bundle") else ("primitive", "group")
     current = [child for child in children(container) if child.tag in RESOURCES]
@@ -49,7 +49,7 @@ def set_members(copy: WorkingCopy, container: Element, members: tuple[str, ...])
 
 
 def _to_top(document: Tree, element: Element) -> None:
-    """Put a member of a container back among the resources, where its outermost container stands."""
+    """Move a member to the top level, just before its outermost parent."""
     container = outermost(element)
     if container is not element:
         document.remove(element)
@@ -57,7 +57,7 @@ def _to_top(document: Tree, element: Element) -> None:
 
 
 def free_members(document: Tree, container: Element) -> None:
-    """Put what a container holds back among the resources. It stays where it is, for other members."""
+    """Move all members of a group, clone or bundle to the top level, leaving the empty parent in place."""
     for child in children(container):
         if child.tag in RESOURCES:
             _to_top(document, child)

@@ -1,4 +1,4 @@
-"""The changes of a working copy brought into a document that others have changed since, object by object."""
+"""Merge a working copy's changes, object by object, into a CIB that has changed concurrently."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from manage.configuration.three_way import Tangled, Whose, weave
 from manage.configuration.working_copy import WorkingCopy
 
 Key = tuple[str, str, str]
-"""The section, the element and the id of an object that stands directly in its section."""
+"""The section, tag and ID of a top-level object."""
 Objects = dict[Key, Element]
 
 
 class Clash(Struct, frozen=True):
-    """An object that was changed in two ways at once. None: it is not there."""
+    """A merge conflict, with the original and both changed versions of an object. None means absent."""
 
     key: Key
     was: Element | None
@@ -31,22 +31,22 @@ class Clash(Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        """What it is and what it is called."""
+        """The object's tag and ID, for messages."""
         return f"{self.key[1]} {self.key[2]}".strip()
 
     def settled(self, winner: Whose) -> Element | None:
-        """The object with all that only one has changed; what both have is the `winner`'s."""
+        """Return the merged object, resolving the conflicting parts in favour of `winner`."""
         try:
             weave(self.was, self.theirs, self.yours)
         except Tangled:
             return weave(self.was, self.theirs, self.yours, winner=winner)
-        return self.theirs if winner == "theirs" else self.yours  # it contradicts another object
+        return self.theirs if winner == "theirs" else self.yours  # The conflict involves another object.
 
 
 def merged(copy: WorkingCopy, current: Element) -> tuple[Document, list[Clash]]:
-    """The document in force with this working copy's changes in it.
+    """Return the current CIB with the working copy's changes applied, and the list of conflicts.
 
-    Where others have changed the same part of the same object meanwhile it stays as theirs, and is named.
+    A conflicting object keeps its version from the current CIB.
     """
     document, yours = Document(clone(current)), Tree(clone(copy.root))
     root = configuration_in(document.root)
@@ -75,7 +75,7 @@ def merged(copy: WorkingCopy, current: Element) -> tuple[Document, list[Clash]]:
 
 
 def _follow(before: Objects, yours: tuple[Tree, Objects], theirs: tuple[Tree, Objects]) -> set[Key]:
-    """A resource that one has put into a group, while the other has changed it, is changed there. Returns which."""
+    """Carry one side's edits over to resources that the other side moved into a parent. Return their keys."""
     found: set[Key] = set()
     for key, old in before.items():
         if key[1] not in RESOURCES:
@@ -92,7 +92,7 @@ def _follow(before: Objects, yours: tuple[Tree, Objects], theirs: tuple[Tree, Ob
 
 
 def _twice(document: Tree, mine: list[Clash]) -> list[Clash]:
-    """Take back what would give a resource a second place: two have put it into different groups."""
+    """Revert, and return as conflicts, changes that would put one resource into two different groups."""
     root = configuration_in(document.root)
     count = Counter(element.get("id", "") for element in root.iter(*RESOURCES))
     twice = {name for name, number in count.items() if number > 1}
@@ -110,7 +110,7 @@ def _has_any(element: Element, names: set[str]) -> bool:
 
 
 def top_objects(root: Element) -> Objects:
-    """Objects directly in their sections, and whole sections where those are objects."""
+    """Return the top-level objects by key. The fencing topology is treated as one object."""
     found: Objects = {}
     for section in children(root):
         if section.tag == "fencing-topology":
@@ -122,21 +122,21 @@ def top_objects(root: Element) -> Objects:
 
 
 def says(element: Element | None) -> str:
-    """What an object says: a line that is read again may write its attributes in another order."""
+    """Return an object's canonical XML, which is independent of attribute order."""
     return "" if element is None else to_canonical(element)
 
 
 def _is_alike(one: Element | None, other: Element | None) -> bool:
-    """The same as `says` has it; most objects are alike to the letter, which is seen faster."""
+    """Return whether two objects are equivalent, trying the faster exact comparison first."""
     if one is None or other is None:
         return one is other
     return to_line(one) == to_line(other) or says(one) == says(other)
 
 
 def put_object(document: Tree, key: Key, there: Element | None, wanted: Element | None, model: Element | None) -> None:
-    """Let an object be as wanted in the place of what is `there`; None: it is not to be there, or is not yet.
+    """Replace the object `there` with `wanted`, and copy the comments above `model`.
 
-    What is remarked above it becomes what stands above `model`.
+    If `there` is None, add the object. If `wanted` is None, delete it.
     """
     made = None if wanted is None else clone(wanted)
     if there is not None:

@@ -1,4 +1,4 @@
-"""Merging new values of options and nodes into what is there, name by name."""
+"""Merge new values into an existing option set or node, by attribute name."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ _SETS = ("instance_attributes", "meta_attributes", "utilization", "cluster_prope
 
 
 def merge(document: Tree, old: Element, new: Element) -> None:
-    """Bring `new`, a node or a set of options, into `old`: values of the same name are replaced, others stay.
+    """Merge the node or option set `new` into `old`, overwriting values of the same name.
 
-    Sets without a rule are merged into the first such set; sets with rules are replaced as wholes.
+    A set without a rule is merged into the first matching set. A set with a rule is replaced entirely.
     """
     for name, value in new.items():
         if name != "id":
@@ -67,7 +67,7 @@ def _merge_pairs(document: Tree, old: Element, new: Element) -> None:
 
 
 def _is_same(known: Element, pair: Element) -> bool:
-    """Whether a pair has the name of another, or refers to what the other one refers to."""
+    """Return whether two nvpairs have the same name or the same id-ref."""
     if "id-ref" in pair.attrib or "id-ref" in known.attrib:
         return known.get("id-ref") == pair.get("id-ref")
     return bool(pair.get("name")) and known.get("name") == pair.get("name")

@@ -25,7 +25,7 @@ def check_monitors(document: Document) -> Iterator[Report]:
 
 
 def _monitors(document: Document) -> Iterator[tuple[str, list[Element]]]:
-    """Yield each primitive's id and recurring monitors. Its own replace those of its template for the same role."""
+    """Yield each primitive's ID and recurring monitors. A primitive's monitors override its template's, by role."""
     section = document.section("resources")
     if section is None:
         return

@@ -1,4 +1,4 @@
-"""The elements of a configuration by their ids and by what they name, so that no change needs a search through all."""
+"""An index of configuration elements by ID and by reference, which avoids a full search for each edit."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _ID, _NAME, _NAMING, _PATTERN = "id", "name", "naming", "pattern"
 
 
 class NameIndex:
-    """Follows the journal of its document, also when changes are taken back."""
+    """An index by ID, name and reference that updates itself from the document's journal, also after an undo."""
 
     def __init__(self, document: Tree) -> None:
         self._document = document
@@ -24,33 +24,33 @@ class NameIndex:
         self._note(descendants(configuration_in(document.root)), are_there=True)
 
     def objects(self, name: str) -> list[Element]:
-        """All objects of that name or id, nodes last."""
+        """Return all objects with this name or ID, nodes last."""
         found = [each for each in {**self._find(_ID, name), **self._find(_NAME, name)} if is_object(each)]
         return sorted(in_order(found), key=lambda each: each.tag == "node") if found[1:] else found
 
     def all_with_id(self, identifier: str) -> Iterable[Element]:
-        """The objects of that id and all else that has it, in any order; costs less than `objects`."""
+        """Return all elements with this ID, unordered. This is faster than `objects`."""
         return self._find(_ID, identifier)
 
     def with_id(self, identifier: str) -> Element | None:
-        """The first element that has this id, and does not refer to another one by it."""
+        """Return the first element that defines this ID, ignoring elements that only refer to it."""
         return next(iter(in_order([each for each in self._find(_ID, identifier) if each.tag not in REFERENCES])), None)
 
     def is_used(self, identifier: str, without: Element | None = None) -> bool:
-        """Whether an element has this id, for whatever; those of the object `without` don't count."""
+        """Return whether any element outside the object `without` has this ID."""
         return any(without is None or not _is_own(each, without) for each in self._find(_ID, identifier))
 
     def naming(self, name: str) -> list[Element]:
-        """The constraints and tags that name something."""
+        """Return the constraints and tags that refer to `name`."""
         found = (_in_section(each, "constraints", "tags") for each in self._find(_NAMING, name))
         return [each for each in found if each is not None]
 
     def is_named(self, name: str) -> bool:
-        """Whether anything refers to it."""
+        """Return whether any element refers to `name`."""
         return bool(self._find(_NAMING, name))
 
     def with_patterns(self) -> list[Element]:
-        """The constraints that mean resources by a pattern."""
+        """Return the constraints that select resources with `rsc-pattern`."""
         return list(self._find(_PATTERN, ""))
 
     def _find(self, kind: str, value: str) -> dict[Element, None]:
@@ -95,7 +95,7 @@ def _keys_of(element: Element) -> list[_Key]:
 
 
 def _is_own(element: Element, holder: Element) -> bool:
-    """Whether an element is an object or a part of it; the resources that it holds are none."""
+    """Return whether an element is part of the object `holder`, excluding its member resources."""
     for each in (element, *element.iterancestors()):
         if each is holder:
             return True
@@ -105,7 +105,7 @@ def _is_own(element: Element, holder: Element) -> bool:
 
 
 def _in_section(element: Element, *sections: str) -> Element | None:
-    """The object of one of these sections that an element is, or is a part of."""
+    """Return the top-level object that contains an element, if it is in one of the given sections."""
     while (parent := parent_of(element)) is not None:
         if parent.tag in sections:
             return element
@@ -114,7 +114,7 @@ def _in_section(element: Element, *sections: str) -> Element | None:
 
 
 def in_order(elements: list[Element]) -> list[Element]:
-    """Elements of a document as they stand in it."""
+    """Return the elements in document order."""
     return sorted(elements, key=_place) if len(elements) > 1 else elements
 
 

@@ -1,4 +1,4 @@
-"""Which resource is in which group, clone or bundle."""
+"""The hierarchy of resources within groups, clones and bundles."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from manage.configuration.sections import CONTAINERS, RESOURCES, kind_of
 
 
 class Nesting:
-    """Resources by id, as they stood in each other when this was made."""
+    """A snapshot of the resource hierarchy, indexed by resource ID."""
 
     def __init__(self, outermost: Iterable[Element]) -> None:
         self._elements: dict[str, Element] = {}
@@ -19,7 +19,7 @@ class Nesting:
 
     @classmethod
     def of(cls, root: Element) -> Nesting:
-        """All resources of a `configuration`."""
+        """Build the hierarchy of all resources in a `configuration` element."""
         return cls(element for section in root.iterchildren("resources") for element in children(section))
 
     def _read(self, elements: Iterable[Element], containers: tuple[str, ...]) -> None:
@@ -43,27 +43,27 @@ class Nesting:
         return self._elements[name]
 
     def containers(self, name: str) -> tuple[str, ...]:
-        """What a resource is in, the outermost first."""
+        """Return the ancestors of a resource, outermost first."""
         return self._containers.get(name, ())
 
     def members(self, name: str) -> list[str]:
-        """What a container holds directly, in its order."""
+        """Return the direct members of a group, clone or bundle, in order."""
         return self._members.get(name, [])
 
     def primitives(self, name: str) -> list[str]:
-        """Those that a resource consists of; of a primitive, itself."""
+        """Return the primitives within a resource, or the resource itself if it is a primitive."""
         return [each for member in self.members(name) for each in self.primitives(member)] or [name]
 
     def outermost(self, name: str) -> str:
-        """The resource itself where it is in nothing."""
+        """Return a resource's top-level ancestor, or the resource itself if it has no parent."""
         return (*self.containers(name), name)[0]
 
     def nameable(self, name: str) -> str:
-        """What a constraint has to name for a resource: of what is in a clone or bundle there are only instances."""
+        """Return the ID that a constraint must use for a resource: its enclosing clone or bundle, if it has one."""
         outermost = self.outermost(name)
         return name if outermost == name or self._elements[outermost].tag == "group" else outermost
 
     def why_hidden(self, name: str) -> str:
-        """Why no constraint can name a resource; empty where one can."""
+        """Return the reason why constraints cannot refer to a resource, or an empty string if they can."""
         holder = self.nameable(name)
         return "" if holder == name else f"'{name}' is inside {kind_of(self._elements[holder])} '{holder}'"

@@ -47,7 +47,7 @@ def known_to_cluster(client: Client) -> dict[str, str]:
 
 
 def _query(node: str) -> dict[str, str]:
-    """Return nothing for a member that runs an older version or accepts no commands from this user."""
+    """Return a member's permanent addresses, or none if it runs an older version or rejects this user's commands."""
     output = io.BytesIO()
     try:
         through_cluster(node, [sys.executable, "-I", "-m", "ocf.machine_addresses"], _QUERY_S, b"", output)

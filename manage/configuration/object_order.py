@@ -1,4 +1,7 @@
-"""The order of objects in their sections: resources are placed in it, and of default sets the later one wins."""
+"""Sort configuration objects for display and preserve their order in the CIB.
+
+The order matters: resources are placed in document order, and a later set of defaults overrides an earlier one.
+"""
 
 from __future__ import annotations
 
@@ -12,19 +15,19 @@ from manage.configuration.sections import RESOURCES, configuration_in, kind_of, 
 Key = tuple[str, str, str]
 _SECTIONS = ("nodes", "resources", "tags", "constraints", "fencing-topology", "crm_config", "rsc_defaults",
              "op_defaults", "acls", "alerts")  # fmt: skip
-"""As `show` has them."""
+"""The sections in the order in which `show` prints them."""
 _IN_THEIR_ORDER = ("property", "rsc_defaults", "op_defaults")
 
 
 def as_shown(elements: Iterable[Element]) -> list[Element]:
-    """Objects in the order of `show`: by kind and name, but sets of options as they are, since the later ones count."""
+    """Sort objects by type and name for `show`. Option sets keep their order, which determines precedence."""
     return sorted(
         elements, key=lambda each: (show_rank(each), "" if kind_of(each) in _IN_THEIR_ORDER else object_id(each))
     )
 
 
 def as_loaded(objects: Sequence[Element]) -> list[Element]:
-    """Objects in an order in which a text gives each of them its place again: members stand before what holds them."""
+    """Sort objects so that loading them again reproduces the document order, with members before their parents."""
     chosen = frozenset(objects)
     found = [
         each for element in objects if parent_of(element) not in chosen for each in _members_first(element, chosen)
@@ -38,21 +41,21 @@ def _members_first(element: Element, chosen: frozenset[Element]) -> list[Element
 
 
 def _section_rank(element: Element) -> int:
-    """Kinds that share a section stand together, so that their order among each other is told as well."""
+    """Return the sort position of an element's section, so that different types in a section keep their order."""
     while (parent := parent_of(element)) is not None and tag_of(element) not in _SECTIONS:
         element = parent
     return _SECTIONS.index(tag_of(element)) if tag_of(element) in _SECTIONS else len(_SECTIONS)
 
 
 def keys_of(root: Element) -> list[Key]:
-    """The objects that stand directly in a section, in their order. `root` is `configuration`."""
+    """Return the keys of the top-level objects of a `configuration` element, in document order."""
     return [key_of(element) for section in children(root) for element in children(section)]
 
 
 def arrange(document: Tree, wanted: Iterable[Key], only_complete: bool = False) -> None:
-    """Bring the objects of each section into this order, with what is remarked above them; others come last.
+    """Reorder the objects of each section, with their comments, to match `wanted`. Unlisted objects go last.
 
-    `only_complete`: leave sections alone that have others.
+    With `only_complete`, skip sections that contain unlisted objects.
     """
     places = {key: place for place, key in reversed(list(enumerate(wanted)))}
     for section in children(configuration_in(document.root)):
@@ -70,7 +73,7 @@ def arrange(document: Tree, wanted: Iterable[Key], only_complete: bool = False) 
 
 
 def key_of(element: Element) -> Key:
-    """What an object is known by in its section."""
+    """Return the (section, tag, ID) key of a top-level object."""
     section = parent_of(element)
     name = element.get("id") or element.get("id-ref", "")
     return "" if section is None else tag_of(section), tag_of(element), name

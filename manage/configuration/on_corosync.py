@@ -1,4 +1,4 @@
-"""Resources that talk to Corosync, and end with it."""
+"""Identify resources that depend on Corosync, such as DLM and GFS2."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ _AGENTS = {
     "clvmd": "clustered LVM",
     "o2cb": "the lock manager of OCFS2",
 }
-"""Types of agents -> what they start."""
+"""The service that each agent type manages."""
 _FILESYSTEMS = {"gfs2": "GFS2", "ocfs2": "OCFS2"}
 
 
 def what_needs_corosync(primitive: Element) -> str:
-    """What a primitive or template is, for people; empty where it can do without."""
+    """Return the display name of a resource's service if it requires Corosync, otherwise an empty string."""
     kind = (primitive.get("type") or "").lower()
     if kind == "filesystem":
         return _FILESYSTEMS.get(values_of([primitive], "instance_attributes").get("fstype", "").lower(), "")

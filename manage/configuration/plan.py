@@ -1,4 +1,4 @@
-"""What the cluster would do with a configuration, in words: the policy engine is asked."""
+"""Run the scheduler on a configuration and describe the actions that the cluster would take."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pengine.unpack import unpack
 
 
 def plan_of(data: Document | bytes, notes: bool = True) -> list[str]:
-    """A sentence for each thing that would be done (`will move db from n1 to n2`), then what the engine notes."""
+    """Return one line per planned step, such as `will move db from n1 to n2`, followed by the scheduler's notes."""
     outcome = _outcome_of(data)
     return [*map(announced, _steps(outcome)), *(f"note: {note}" for note in outcome.notes if notes)]
 
@@ -43,24 +43,24 @@ def _steps(outcome: Outcome) -> list[PlannedStep]:
 
 
 def summary_of(data: Document | bytes) -> TransitionSummary:
-    """What would be done, as values."""
+    """Return a structured summary of the transition that the scheduler would compute."""
     return summarize(_outcome_of(data).cluster)
 
 
 def scores_of(data: Document | bytes) -> list[str]:
-    """Where each resource may run, in points, as crm_simulate -s prints it."""
+    """Return the allocation scores in the format of `crm_simulate -s`."""
     return _outcome_of(data).scores
 
 
 def capacities_of(data: Document | bytes) -> list[str]:
-    """What nodes can hold and resources take, as crm_simulate -U prints it."""
+    """Return node capacities and resource utilization in the format of `crm_simulate -U`."""
     writer = TextWriter(quiet=True)
     writer.scores(_outcome_of(data).cluster, scores=False, utilization=True)
     return writer.text().splitlines()
 
 
 def actions_of(data: Document | bytes) -> list[str]:
-    """Every action of the transition, those included that people need not see, in the order of the graph."""
+    """Describe every action of the transition in graph order, including monitors but not pseudo-actions."""
     actions = [action for synapse in _outcome_of(data).graph.synapses for action in synapse.actions]
     return [_action_text(action) for action in actions if action.kind != "pseudo_event"]
 
@@ -76,17 +76,17 @@ def interruptions(plan: list[PlannedStep], before: list[PlannedStep]) -> list[Pl
 
 
 def explanation_of(data: Document | bytes, resource: str, node: str = "") -> list[str]:
-    """Why a resource is where it is, or why it is (not) on a node. Raises Failure for names that do not exist."""
+    """Explain a resource's placement, optionally for one node. Raises Failure for an unknown name."""
     return explain(_outcome_of(data, complete=True).cluster, resource, node)
 
 
 def standstills_of(data: Document | bytes, resources: list[str]) -> dict[str, Standstill]:
-    """Why each of these does not run."""
+    """Return the reason why each of the given resources is not running."""
     return standstills(_outcome_of(data, complete=True).cluster, resources) if resources else {}
 
 
 def destinations_of(data: Document | bytes, resource: str) -> list[str]:
-    """The nodes where any part of a resource is to run."""
+    """Return the nodes on which the scheduler would run any part of a resource."""
     found = engine.explain(_outcome_of(data, complete=True).cluster, resource)
     nodes = [part.current if part.verdict == "kept" else [part.target] for part in found.parts if _runs(part)]
     nodes += [[reason.node] for part in found.parts for reason in part.causes if reason.kind == "awaits-promotion"]

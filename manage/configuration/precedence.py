@@ -1,4 +1,4 @@
-"""Of several sets that hold the same name: which one decides, and which values are there in vain."""
+"""Determine which attribute set takes precedence, and find values that are always overridden."""
 
 from __future__ import annotations
 
@@ -14,22 +14,22 @@ SET_TAGS = ("cluster_property_set", "instance_attributes", "meta_attributes", "u
 
 
 def has_rule(content: Element) -> bool:
-    """Whether a set holds only sometimes."""
+    """Return whether an attribute set is conditional on a rule."""
     return any(child.tag == "rule" for child in children(content))
 
 
 def in_order(holder: Element, tag: str) -> list[Element]:
-    """The sets of a kind below an element, the one that decides first.
+    """Return an element's attribute sets of one type, highest precedence first.
 
-    By score, of equals the last one; but the cluster's own options go before all. Source: Pacemaker Explained, "Using
-    Multiple Sets", and what its policy engine does with equal scores.
+    cib-bootstrap-options comes first. Then higher scores win, and the last set wins a tie. Source: Pacemaker Explained,
+    "Using Multiple Sets", and the behaviour of its scheduler for equal scores.
     """
     sets = [child for child in reversed(children(holder)) if child.tag == tag]
     return sorted(sets, key=lambda each: (each.get("id") != BOOTSTRAP_OPTIONS, -score_or(each.get("score"))))
 
 
 def going_before(holder: Element, tag: str, name: str, value: str) -> list[str]:
-    """What keeps a value that a holder has from counting, now or at times, in words."""
+    """Return a notice for each attribute set that overrides the given value, always or under a rule."""
     found: list[str] = []
     for content in in_order(holder, tag):
         reference = content.get("id-ref")
@@ -48,7 +48,7 @@ def going_before(holder: Element, tag: str, name: str, value: str) -> list[str]:
 
 
 def check_in_vain(document: Document) -> Iterable[Report]:
-    """Warn of each value that never counts, since another set of the same element says something else."""
+    """Warn about each value that another set of the same element always overrides."""
     for section in (document.section(name) for name in ("crm_config", "rsc_defaults", "op_defaults", "resources")):
         for holder in descendants(section) if section is not None else ():
             for tag in SET_TAGS:

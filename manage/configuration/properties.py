@@ -1,4 +1,4 @@
-"""What holds for a cluster property."""
+"""Look up the values and defaults of cluster properties."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from cib.catalogue.cluster_options import OPTION_BY_NAME
 from manage.configuration.working_copy import WorkingCopy
 
 PROPERTY_DEFAULTS = {name: option.default for name, option in OPTION_BY_NAME.items() if not option.private}
-"""By all names that an option has."""
+"""The default of each cluster property, under both its current and its older names."""
 
 
 def property_value(copy: WorkingCopy, name: str) -> str | None:
-    """Return what holds for a cluster property: its value or its default; None where there is no such property."""
+    """Return a cluster property's configured value or its default, or None if the property is unknown."""
     option = OPTION_BY_NAME.get(name)
     names = (name,) if option is None else (name, *option.names)
     set_ones: dict[str, str] = {}

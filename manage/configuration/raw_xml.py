@@ -1,4 +1,4 @@
-"""Lines `xml <…>`: an element as it is, where the language has no words for it, or for a whole document."""
+"""Add raw XML elements to a working copy, for `xml <…>` lines and XML files."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _KINDS = (*OBJECTS, *DEFAULTS)
 
 
 def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
-    """Add an element; with `update` it may take the place of one with its id. Raises LanguageError."""
+    """Add a raw XML element. With `update`, replace any object with the same ID. Raises LanguageError."""
     element = parse_xml(thing.text)
     strip_text(element)
     tag = tag_of(element)

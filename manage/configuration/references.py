@@ -1,4 +1,4 @@
-"""Which objects refer to a resource, and what becomes of them when it is renamed or removed."""
+"""Find the references to a resource, and update them when it is renamed or deleted."""
 
 from __future__ import annotations
 
@@ -23,34 +23,34 @@ _MARKS = {
     "then": ("then-action", "first-action"),
     "id": ("role", "action"),
 }
-"""Where the role or action stands that goes with a reference; for a member of a set they are the set's."""
+"""The attributes that hold the role or action of each kind of reference. Set members use the set's attributes."""
 
 
 class Reference(Struct, frozen=True):
-    """A place where a constraint, tag or permission names an object."""
+    """An attribute by which a constraint, tag or permission refers to an object."""
 
     element: Element
     attribute: str
 
     @property
     def name(self) -> str:
-        """What it names."""
+        """The ID of the referenced object."""
         return self.element.get(self.attribute, "")
 
     @property
     def is_listed(self) -> bool:
-        """Whether it is a member of a set or tag, where several can stand."""
+        """Whether the reference is an entry in a resource set or tag."""
         return self.attribute == "id"
 
     @property
     def mark(self) -> str:
-        """The role or action that is meant; empty where none is given."""
+        """The role or action that qualifies the reference, or an empty string."""
         holder = parent_of(self.element) if self.is_listed else self.element
         assert holder is not None
         return next((value for each in _MARKS.get(self.attribute, ()) if (value := holder.get(each))), "")
 
     def become(self, document: Tree, names: list[str]) -> None:
-        """Name these instead: one, unless it is listed. A set goes with its last member."""
+        """Replace the reference with `names`, which must be one name except in a set or tag. Remove an emptied set."""
         if len(names) == 1:
             document.set_attribute(self.element, self.attribute, names[0])
             return
@@ -64,28 +64,28 @@ class Reference(Struct, frozen=True):
 
 
 def references_of(element: Element) -> list[Reference]:
-    """Where a constraint, tag or permission names others, in the order in which it says them."""
+    """Return the references in a constraint, tag or permission, in order."""
     own = [Reference(element, each) for each in REFERENCE_ATTRIBUTES.get(tag_of(element), ()) if element.get(each)]
     return [*own, *(Reference(each, "id") for each in element.iter(*_REFERENCE_ELEMENTS))]
 
 
 def constraints_of(root: Element) -> list[Element]:
-    """All constraints below `configuration`."""
+    """Return all constraints in a `configuration` element."""
     return [element for section in children(root) if section.tag == "constraints" for element in children(section)]
 
 
 def tags_of(root: Element) -> list[Element]:
-    """All tags below `configuration`."""
+    """Return all tags in a `configuration` element."""
     return [element for section in children(root) if section.tag == "tags" for element in children(section)]
 
 
 def permissions_of(root: Element) -> list[Element]:
-    """All permissions of the access lists below `configuration`."""
+    """Return all ACL permissions in a `configuration` element."""
     return [element for section in root.iterchildren("acls") for element in section.iter(*PERMISSIONS)]
 
 
 def stand_ins(root: Element) -> dict[str, list[str]]:
-    """What each tag and template stands for where a constraint names it."""
+    """Return the resources that each tag and template expands to in a constraint."""
     found: dict[str, list[str]] = {each.get("id", ""): [] for each in root.iterfind("resources/template")}
     for primitive in root.iterfind("resources//primitive[@template]"):
         found.setdefault(primitive.get("template", ""), []).append(primitive.get("id", ""))
@@ -93,7 +93,7 @@ def stand_ins(root: Element) -> dict[str, list[str]]:
 
 
 def matches(constraint: Element, name: str) -> bool:
-    """Whether a constraint has a pattern that means a resource of that id."""
+    """Return whether a constraint's `rsc-pattern` selects the resource `name`."""
     pattern = constraint.get("rsc-pattern")
     try:
         return pattern is not None and posix_pattern(pattern.removeprefix("!")).is_in(name) != pattern.startswith("!")
@@ -102,12 +102,12 @@ def matches(constraint: Element, name: str) -> bool:
 
 
 def refers_to(element: Element, identifier: str) -> bool:
-    """True where a constraint, tag or primitive names the object."""
+    """Return whether a constraint, tag or primitive refers to the given object."""
     return any(reference.name == identifier for reference in references_of(element))
 
 
 def rename_references(document: Tree, old: str, new: str) -> None:
-    """Let everything that names `old` name `new`."""
+    """Change all references to `old` so that they refer to `new`."""
     root = configuration_in(document.root)
     in_xpath = re.compile(rf"""(@(?:id|rsc|with-rsc|first|then|template)\s*=\s*(['"])){re.escape(old)}(?=\2)""")
     for element in descendants(root):
@@ -130,7 +130,7 @@ def rename_references(document: Tree, old: str, new: str) -> None:
 
 
 def drop_references(document: Tree, identifier: str) -> list[str]:
-    """Take a removed object out of constraints, tags and access lists; returns a sentence for each that changed."""
+    """Remove a deleted object from constraints, tags and ACLs, and return a notice for each change."""
     root, said = configuration_in(document.root), list[str]()
     for element in [*constraints_of(root), *tags_of(root), *permissions_of(root)]:
         if parent_of(element) is None or not refers_to(element, identifier):
@@ -146,7 +146,7 @@ def drop_references(document: Tree, identifier: str) -> list[str]:
 
 
 def _drop_from(document: Tree, element: Element, identifier: str) -> bool:
-    """Take the reference out; True where nothing sensible is left of the element."""
+    """Remove an element's references to an object. Return True if the element is now meaningless."""
     for reference in references_of(element):
         if reference.name == identifier:
             if not reference.is_listed:
@@ -156,7 +156,7 @@ def _drop_from(document: Tree, element: Element, identifier: str) -> bool:
 
 
 def simplify(document: Tree, element: Element) -> bool:
-    """Two members that are left of sets become a plain constraint; True where fewer are left than it needs."""
+    """Convert a set constraint with two remaining members to the simple form. Return True if too few remain."""
     sets = [child for child in children(element) if child.tag == "resource_set"]
     members = [child for content in sets for child in children(content)]
     if element.tag in CONSTRAINTS and OBJECTS[tag_of(element)].least == 1:

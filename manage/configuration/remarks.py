@@ -1,7 +1,7 @@
-"""Remarks about objects: lines that begin with `#` above an object's line, comments in the XML.
+"""Comments on configuration objects: `#` lines in crm syntax, stored as XML comments.
 
-A new remark is a comment at the beginning of its object, where it moves and goes with it, and where crmsh keeps them.
-Those that somebody wrote above an object are shown as well, and stay there as long as they are not changed.
+As in crmsh, a new comment is stored at the start of its object's element, so that it is moved and deleted with the
+object. XML comments above an element are also shown, and stay there until they are edited.
 """
 
 from __future__ import annotations
@@ -14,17 +14,17 @@ from manage.configuration.sections import CONTAINERS, RESOURCES
 
 
 def remarks_of(element: Element) -> tuple[str, ...]:
-    """What is remarked about an object, a line each with its `#`."""
+    """Return an object's comments as lines that start with `#`."""
     return (*remarks_above(element), *_lines(_inside(element)))
 
 
 def remarks_above(element: Element) -> tuple[str, ...]:
-    """The part of it that stands outside of the object's element."""
+    """Return the comment lines that precede an object's element."""
     return _lines(comments_above(element))
 
 
 def set_remarks(document: Tree, element: Element, remarks: Sequence[str]) -> None:
-    """Let these be the remarks about an object."""
+    """Replace the comments of an object."""
     if remarks_of(element) == tuple(remarks):
         return
     for comment in (*comments_above(element), *_inside(element)):
@@ -34,7 +34,7 @@ def set_remarks(document: Tree, element: Element, remarks: Sequence[str]) -> Non
 
 
 def add_remarks(document: Tree, element: Element, remarks: Sequence[str]) -> None:
-    """Add what is not remarked about an object already."""
+    """Add comments to an object, skipping those that it already has."""
     known = remarks_of(element) if remarks else ()
     new = [remark for remark in remarks if remark not in known]
     if new:
@@ -42,13 +42,13 @@ def add_remarks(document: Tree, element: Element, remarks: Sequence[str]) -> Non
 
 
 def hand_over(document: Tree, old: Element, new: Element) -> None:
-    """Put the remarks inside an object into the element that takes its place."""
+    """Copy the comments inside an object to the element that replaces it."""
     for comment in reversed(_inside(old)):
         document.insert(new, clone(comment), 0)
 
 
 def stand_above(document: Tree, element: Element, model: Element | None) -> None:
-    """Let what is remarked above an element be what is remarked above another one, of another document."""
+    """Replace the comments above `element` with those above `model`, an element of another document."""
     wanted = [] if model is None else [text_of_comment(comment) for comment in comments_above(model)]
     if [text_of_comment(comment) for comment in comments_above(element)] != wanted:
         for comment in comments_above(element):
@@ -58,7 +58,7 @@ def stand_above(document: Tree, element: Element, model: Element | None) -> None
 
 
 def comments_above(element: Element) -> list[Element]:
-    """The comments directly above an element that are about it."""
+    """Return the XML comments directly above an element, unless they belong to its parent resource."""
     found: list[Element] = []
     before = element.getprevious()
     while before is not None and is_comment(before):
@@ -70,7 +70,7 @@ def comments_above(element: Element) -> list[Element]:
 
 
 def _inside(element: Element) -> list[Element]:
-    """The comments of an element without those of the resources in it; what stands before the first one is its own."""
+    """Return the comments inside an element, excluding its members'. Leading comments belong to the element."""
     found: list[Element] = []
     waiting: list[Element] = []
     is_first = True

@@ -1,4 +1,4 @@
-"""Running resources that a change takes out of the configuration: it is worth a question, whether they stop or not."""
+"""Find running resources that a change removes, and predict whether the cluster will stop them."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ from manage.status.reader import read_status
 
 
 def let_go(before: Element, after: Element, agreed: Collection[str] = ()) -> list[str]:
-    """Names of primitives of the document `before` that run and are not in `after`, in document order.
+    """Return the running primitives of `before` that are missing from `after`, in document order.
 
-    `agreed`: those that somebody removed by name and by force.
+    `agreed` lists primitives to ignore because the user deleted them explicitly with force.
     """
     kept = set(primitives(after))
     gone = [name for name in primitives(before) if name not in kept and name not in agreed]
@@ -29,15 +29,15 @@ def let_go(before: Element, after: Element, agreed: Collection[str] = ()) -> lis
 
 
 class Fate(Struct, frozen=True):
-    """What becomes of resources that are let go, in sentences without a full stop."""
+    """Messages, without a full stop, that predict what happens to removed running resources."""
 
     of_all: str
     of_those_left: str = ""
-    """Only those that the cluster would not stop; empty where it stops all."""
+    """The message for only the resources that would keep running. Empty if all would stop."""
 
 
 def fate_of(names: list[str], after: Document, decision: TransitionSummary | None = None) -> Fate:
-    """Ask the policy engine about the new document, unless its `decision` is at hand."""
+    """Predict whether removed resources will stop, running the scheduler unless `decision` is given."""
     try:
         decision = decision or summary_of(after)
     except CibError:
@@ -53,7 +53,7 @@ def fate_of(names: list[str], after: Document, decision: TransitionSummary | Non
 
 
 def not_configured(names: list[str]) -> str:
-    """All that can be said without the policy engine."""
+    """Return a message that the resources are running but missing from the new configuration."""
     return f"{', '.join(names)} {'runs and is' if len(names) == 1 else 'run and are'} not in the new configuration"
 
 

@@ -1,4 +1,4 @@
-"""Removing objects together with what would be left without a meaning, with a notice about each of these."""
+"""Delete objects and any objects that become meaningless as a result, with a notice for each."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def remove_object(copy: WorkingCopy, element: Element, force: bool) -> None:
             remove_object(copy, user, force)
             copy.notices.append(f"primitive {object_id(user)} removed: it was made from template {name}")
     if tag == "bundle":
-        # What it holds is meant for its containers: by itself it would be started on the nodes.
+        # Delete the bundle's primitive too. On its own, it would start directly on the nodes.
         for member in [object_id(child) for child in children(element) if child.tag == "primitive"]:
             copy.notices.append(f"primitive {member} removed: it ran in the containers of {name}")
             copy.notices += drop_references(copy.document, member)
@@ -56,7 +56,7 @@ def _drop_if_empty(copy: WorkingCopy, container: Element) -> None:
 
 
 def _dissolve(copy: WorkingCopy, container: Element) -> None:
-    """Remove a container, keep its members. What refers to it passes to them: see `WorkingCopy.following`."""
+    """Remove a group or clone but keep its members. `WorkingCopy.following` redirects references to them."""
     name, parent = object_id(container), parent_of(container)
     assert parent is not None
     members = [child for child in children(container) if child.tag in RESOURCES]
@@ -67,5 +67,5 @@ def _dissolve(copy: WorkingCopy, container: Element) -> None:
     if not members:
         copy.notices += drop_references(copy.document, name)
     if parent.tag in CONTAINERS and len(members) > 1 and parent.tag != "group":
-        # A clone of a group that is gone cannot hold several primitives.
+        # A clone cannot hold the several primitives of a removed group.
         _dissolve(copy, parent)

@@ -1,4 +1,4 @@
-"""Where objects live in the configuration, what kind they are, and the order in which they are shown."""
+"""Helpers for the sections, types, names and display order of configuration objects."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ CONTAINERS = ("group", "clone", "master", "bundle")
 RESOURCES = ("primitive", *CONTAINERS)
 
 KIND_OF = {tag: kind.keyword for tag, kind in OBJECTS.items()}
-"""Element to the word that begins its line."""
+"""The crm keyword for each XML tag."""
 _RANK = {kind.keyword: kind.rank for kind in OBJECTS.values()} | DEFAULTS
 
 
 def kind_of(element: Element) -> str:
-    """The word that begins an object's line; the element's own name where it has no such word."""
+    """Return an object's crm keyword, or its XML tag if it has none."""
     if element.tag == "meta_attributes":
         parent = parent_of(element)
         return tag_of(parent) if parent is not None else "rsc_defaults"
@@ -36,13 +36,13 @@ def kind_of(element: Element) -> str:
 
 
 def a_kind(element: Element) -> str:
-    """`a group`, `an order`."""
+    """Return an object's type with an article, such as `a group` or `an order`."""
     kind = kind_of(element)
     return f"{'an' if kind[0] in 'aeiou' else 'a'} {kind}"
 
 
 def object_id(element: Element) -> str:
-    """What people call an object by: a node by its name, the fencing topology by its keyword, others by id."""
+    """Return the name by which users refer to an object: a node's name, `fencing_topology`, or the ID."""
     if element.tag == "fencing-topology":
         return "fencing_topology"
     if element.tag == "node":
@@ -51,18 +51,18 @@ def object_id(element: Element) -> str:
 
 
 def show_rank(element: Element) -> int:
-    """The place of an object's kind in what `show` prints."""
+    """Return the sort position of an object's type in the output of `show`."""
     return _RANK.get(kind_of(element), max(_RANK.values()) + 1)
 
 
 def configuration_in(cib: Element) -> Element:
-    """The `configuration` element of a document; an empty one for reading where it has none."""
+    """Return a CIB's `configuration` element, or a detached empty one if it has none."""
     found = next(cib.iterchildren("configuration"), None)
     return new_element("configuration") if found is None else found
 
 
 def section_for(document: Tree, element_tag: str, keyword: str = "") -> Element:
-    """The section element for an object, made in its place where it is missing."""
+    """Return the section for an object type, creating it at the correct position if necessary."""
     root = configuration_in(document.root)
     if parent_of(root) is None:
         document.insert(document.root, root)
@@ -81,7 +81,7 @@ def section_for(document: Tree, element_tag: str, keyword: str = "") -> Element:
 
 
 def objects_of(root: Element) -> list[Element]:
-    """All objects below `configuration` in document order; those inside containers follow their container."""
+    """Return all objects in a `configuration` element in document order, with members after their parent."""
     found: list[Element] = []
     for section in children(root):
         if section.tag == "fencing-topology":
@@ -94,7 +94,7 @@ def objects_of(root: Element) -> list[Element]:
 
 
 def is_object(element: Element) -> bool:
-    """Whether an element of a configuration is one of `objects_of`."""
+    """Return whether an element is a configuration object, as listed by `objects_of`."""
     parent = parent_of(element)
     above = None if parent is None else parent_of(parent)
     if parent is None or above is None or parent.tag == "fencing-topology":
@@ -105,14 +105,14 @@ def is_object(element: Element) -> bool:
 
 
 def outermost(element: Element) -> Element:
-    """The group, clone or bundle that a resource is in at last; else the element itself."""
+    """Return a resource's outermost group, clone or bundle, or the element itself if it has none."""
     while (parent := parent_of(element)) is not None and parent.tag in CONTAINERS:
         element = parent
     return element
 
 
 def objects_in(element: Element) -> list[Element]:
-    """The resources that a container holds, at any depth; none for other objects."""
+    """Return all resources nested in a group, clone or bundle."""
     found: list[Element] = []
     for child in children(element) if element.tag in CONTAINERS else ():
         if child.tag in RESOURCES:
@@ -121,7 +121,7 @@ def objects_in(element: Element) -> list[Element]:
 
 
 def primitives(document: Element) -> list[str]:
-    """The ids of the primitives in the `configuration` of a document, or in that element itself."""
+    """Return the IDs of all primitives in a `cib` or `configuration` element."""
     parts = [document] if document.tag == "configuration" else children(document)
     configuration = next((part for part in parts if part.tag == "configuration"), None)
     if configuration is None:

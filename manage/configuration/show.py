@@ -1,4 +1,4 @@
-"""`configure show`: which objects, and their text."""
+"""Select and format objects for `crm configure show`."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ from manage.language.write import PLAIN, Style, Writer
 
 
 def select(copy: WorkingCopy, terms: list[str]) -> list[Element]:
-    """The objects that the terms choose, in the order of `show`; all without terms.
+    """Return the objects that match the terms, in display order. Without terms, return all objects.
 
-    Terms: an id, changed, type:T, tag:T, related:R; `and` narrows, `or` widens (the default).
-    Raises LanguageError for an id that does not exist.
+    A term is an ID, `changed`, `type:T`, `tag:T` or `related:R`. Terms are combined with `or` (the default) or `and`.
+    Raises LanguageError for an unknown ID.
     """
     wanted = [term for term in terms if not term.startswith("obscure:")]
     if not wanted:
@@ -49,7 +49,7 @@ def select(copy: WorkingCopy, terms: list[str]) -> list[Element]:
 
 
 def in_document_order(copy: WorkingCopy, chosen: list[Element]) -> list[Element]:
-    """The chosen objects as they stand in the document."""
+    """Return the chosen objects in document order."""
     wanted = frozenset(chosen)
     return [element for element in copy.objects() if element in wanted]
 
@@ -75,20 +75,20 @@ def _term(copy: WorkingCopy, term: str) -> list[Element]:
 
 
 def changed_objects(copy: WorkingCopy) -> list[Element]:
-    """Objects that are new or differ from what was read."""
+    """Return the objects that were added or modified in the working copy."""
     before = {(tag_of(e), e.get("id", "")): to_line(e) for e in objects_of(configuration_in(copy.base))}
     return [e for e in copy.objects() if before.get((tag_of(e), e.get("id", ""))) != to_line(e)]
 
 
 def referenced_ids(root: Element) -> frozenset[str]:
-    """All ids that an id-ref leads to."""
+    """Return all IDs that are the target of an id-ref."""
     return frozenset(e.get("id-ref", "") for e in descendants(root) if "id-ref" in e.attrib)
 
 
 def text_of(
     copy: WorkingCopy, elements: list[Element], style: Style = PLAIN, obscure: tuple[str, ...] = PATTERNS
 ) -> str:
-    """The lines of these objects, each ending in a newline."""
+    """Return the objects in crm syntax, each followed by a newline."""
     writer = Writer(style, referenced_ids(copy.root), obscure, tuple(copy.node_names()))
     out: list[str] = []
     for element in elements:
@@ -103,7 +103,7 @@ def text_of(
 
 
 def _in_its_section(copy: Element, element: Element) -> Element:
-    """Sets of defaults say by their section what they are for."""
+    """Wrap a set of defaults in its section, which distinguishes rsc_defaults from op_defaults."""
     section = parent_of(element)
     if element.tag != "meta_attributes" or section is None:
         return copy
@@ -113,9 +113,9 @@ def _in_its_section(copy: Element, element: Element) -> Element:
 
 
 def xml_of(copy: WorkingCopy, elements: list[Element], obscure: tuple[str, ...] = ()) -> str:
-    """A whole `cib` element with only these objects (a member of a container: with its container).
+    """Return the XML of a complete CIB that contains only the given objects and their parents.
 
-    `obscure`: patterns of names whose values are masked; what is to be loaded again needs none.
+    Values whose names match a pattern in `obscure` are masked. Pass no patterns if the XML will be loaded again.
     """
     cib = without_status(copy.cib)
     root = configuration_in(cib)

@@ -1,4 +1,4 @@
-"""Two changes of one element, made independently of each other: both of them, where they touch different parts."""
+"""Three-way merge of two independent changes to one configuration element."""
 
 from __future__ import annotations
 
@@ -9,8 +9,11 @@ from cib.tree.xml import Element, children, clone, is_comment, new_element, tag_
 _MEMBERS_IN_ORDER = ("group", "clone", "master")
 _PAIRS = ("cluster_property_set", "meta_attributes", "utilization")
 _WOVEN = (*_MEMBERS_IN_ORDER, *_PAIRS, "primitive", "template", "node")
-"""What has parts that say something by themselves. The parameters of a resource do not: an address and the length of
-its network belong together; so do a list of operations, a rule, a constraint."""
+"""Elements whose children can be merged independently.
+
+A resource's parameters cannot, because values such as an address and its netmask belong together. The same is true of
+operation lists, rules and constraints.
+"""
 _PAIRS_OF_NODES = "instance_attributes"
 
 Key = tuple[str, str]
@@ -20,10 +23,9 @@ Whose = Literal["", "theirs", "yours"]
 def weave(
     old: Element | None, theirs: Element | None, yours: Element | None, around: str = "", winner: Whose = ""
 ) -> Element | None:
-    """An element with both changes of it; None: it is gone. `around`: the name of the element that they stand in.
+    """Merge two changed versions of `old`. None represents an absent element, and `around` is the parent's tag.
 
-    Where they contradict each other the smallest part that has the contradiction is the `winner`'s. Raises Tangled
-    where there is none.
+    On a conflict, `winner` supplies the smallest conflicting part. Raises `Tangled` if no winner is given.
     """
     try:
         return _weave(old, theirs, yours, around, winner)
@@ -48,7 +50,7 @@ def _weave(
         raise Tangled
     if old is None:
         if tag not in (*_PAIRS, _PAIRS_OF_NODES):
-            raise Tangled  # each has made one of his own
+            raise Tangled  # Both sides added a different element.
         old = new_element(tag)
     if _remarks(yours) != _remarks(old) or any(part.tag == "rule" for part in (*children(theirs), *children(yours))):
         raise Tangled
@@ -59,7 +61,7 @@ def _weave(
 
 
 class Tangled(Exception):
-    """Both have changed the same thing, each in his way."""
+    """Both sides of a merge changed the same item in different ways."""
 
 
 def _same(one: Element | None, other: Element | None) -> bool:
@@ -95,14 +97,14 @@ def _weave_parts(woven: Element, old: Element, theirs: Element, yours: Element, 
     for part in children(woven):
         woven.remove(part)
     order = _order(tag_of(woven), list(before), list(there), list(here), winner)
-    for key in dict.fromkeys([*order, *parts]):  # what one has removed may stay as the other's
+    for key in dict.fromkeys([*order, *parts]):  # A part that one side removed may survive from the other.
         part_ = parts[key]
         if part_ is not None:
             woven.append(part_)
 
 
 def _order(tag: str, old: list[Key], theirs: list[Key], yours: list[Key], winner: Whose) -> list[Key]:
-    """In which order the parts stand. Members of a group start in theirs, so that two new orders contradict."""
+    """Merge the order of the children. Group order is start order, so changes on both sides conflict."""
     if theirs == old:
         return yours
     if yours != old and tag in _MEMBERS_IN_ORDER and not winner:
@@ -113,7 +115,7 @@ def _order(tag: str, old: list[Key], theirs: list[Key], yours: list[Key], winner
 
 
 def _by_key(element: Element) -> dict[Key, Element]:
-    """The parts by what they are known by: a value by its name, whatever its id. Raises Tangled where that is none."""
+    """Index an element's children, nvpairs by name and others by ID. Raises `Tangled` for duplicates and id-refs."""
     found: dict[Key, Element] = {}
     for part in children(element):
         key = tag_of(part), part.get("name" if part.tag == "nvpair" else "id", "")

@@ -1,4 +1,4 @@
-"""Whether systemd would start or hide what a resource stands for, behind the cluster's back."""
+"""Warn if systemd would start a resource's service outside the cluster's control, block it or hide its failure."""
 
 from __future__ import annotations
 
@@ -47,25 +47,25 @@ _PACKAGED = {
     "varnish": ("varnish",),
     "zabbixserver": ("zabbix-server",),
 }
-"""OCF agents, and the units by which the packages of distributions run the same server."""
+"""For each OCF agent, the distribution's systemd units that run the same server."""
 
 
 def units_of(standard: str, kind: str) -> list[str]:
-    """The units by which somebody could run by hand what an agent runs."""
+    """Return the systemd units that run the same service as the given agent."""
     if standard in _OF_UNITS:
         return [unit_of(kind) if standard in SCRIPTS else unit_name(kind)]
     return [unit_name(name) for name in _PACKAGED.get(kind, ())]
 
 
 def check_units(cib: Element) -> list[Report]:
-    """The warnings for all primitives of a configuration that name their agent themselves."""
+    """Return the systemd warnings for all primitives that do not use a template."""
     check = UnitsCheck(cib)
     agents = ((each.get("id", ""), each.get("class", ""), each.get("type", "")) for each in cib.iter("primitive"))
     return [report for agent in agents for report in check.about(*agent)]
 
 
 class UnitsCheck:
-    """For the primitives of one configuration; the node's files are read once for all of them."""
+    """Checks the primitives of one configuration against this node's unit files, which it reads only once."""
 
     def __init__(self, cib: Element) -> None:
         self._cib = cib
@@ -73,7 +73,7 @@ class UnitsCheck:
         self._starters = Starters(self._units)
 
     def about(self, identifier: str, standard: str, kind: str) -> list[Report]:
-        """The warnings for a primitive with this agent."""
+        """Return the systemd warnings for a primitive that uses the given agent."""
         if standard in SCRIPTS and self._units.is_masked(unit_of(kind)):
             found = self._about_masked(kind)
         elif standard in _OF_UNITS:

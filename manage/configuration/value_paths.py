@@ -1,4 +1,4 @@
-"""Finding one value by its path, for `set`."""
+"""Resolve dotted paths such as `web.monitor.timeout` for `crm configure set`."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from manage.ground.errors import LanguageError, did_you_mean
 
 
 class HasNames(Protocol):
-    """Something with objects that have names."""
+    """A collection in which configuration objects can be looked up by name."""
 
     def find(self, identifier: str) -> Element | None:
-        """The object of that name."""
+        """Return the object with this name, or None."""
 
 
 def find_value(copy: HasNames, path: str) -> tuple[Element, str]:
-    """The element and the attribute that hold a value: `ID.NAME`, `ID.OPERATION[.INTERVAL].NAME`.
+    """Return the element and attribute for the path `ID.NAME` or `ID.OPERATION[.INTERVAL].NAME`.
 
     Raises LanguageError.
     """
@@ -56,7 +56,7 @@ def _bundle_settings(element: Element) -> list[Element]:
 
 
 def _longest_id(copy: HasNames, path: str) -> tuple[Element | None, list[str]]:
-    """An id may itself have dots: the longest beginning that names an object."""
+    """Split a path into an object and the remaining parts. IDs may contain dots, so the longest match wins."""
     parts = path.split(".")
     for length in range(len(parts) - 1, 0, -1):
         if (element := copy.find(".".join(parts[:length]))) is not None:

@@ -1,4 +1,4 @@
-"""Checking a configuration: the schema first, then what the schema cannot say."""
+"""Verify a configuration: schema validation first, then semantic checks."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from manage.configuration.sections import a_kind
 
 
 def verify_cib(data: bytes, source: str = "") -> list[Report]:
-    """Everything that is wrong with a document, errors first; with file, line and column where it is a file's."""
+    """Return all problems in a serialised CIB, errors first. With a file name in `source`, add lines and columns."""
     try:
         document = Document.from_bytes(data, source or "the configuration")
     except ParseError as error:
@@ -33,7 +33,7 @@ def verify_cib(data: bytes, source: str = "") -> list[Report]:
 
 
 def verify(document: Document) -> list[Report]:
-    """Everything that is wrong with a document that was read, errors first."""
+    """Return all problems in a parsed CIB, errors first."""
     reports = list(validate(document))
     if not any(report.severity == "error" for report in reports):
         reports += [*check(document), *check_void(document), *check_fencing(document), *check_in_vain(document)]
@@ -43,7 +43,7 @@ def verify(document: Document) -> list[Report]:
 
 
 def check_engine(document: Document) -> Iterator[Report]:
-    """Each resource that lives on Corosync, in a cluster that says that it runs on the other engine."""
+    """Warn about each resource that requires Corosync if the cluster uses the native stack."""
     said = document.root.iterfind("configuration/crm_config//nvpair[@name='cluster-infrastructure']")
     if any(pair.get("value") == NAME for pair in said):
         for each in document.root.iter("primitive", "template"):
@@ -52,17 +52,15 @@ def check_engine(document: Document) -> Iterator[Report]:
                 yield Report("resource.engine", "warning", text, tag_of(each), each.get("id", ""), each.sourceline or 0)
 
 
-# Constraints that name what exists, and that the cluster ignores all the same.
-#
-# Source: what Pacemaker's `crm_verify` calls errors, and Pacemaker Explained, "Clone Constraints", "Resource
-# Patterns".
+# Constraints that refer to existing objects but are still ignored. Sources: the errors of Pacemaker's `crm_verify`, and
+# Pacemaker Explained, "Clone Constraints" and "Resource Patterns".
 
 
 VOID = "constraint.void"
 
 
 def check_void(document: Document) -> Iterator[Report]:
-    """Each constraint that has no effect, or none on a resource that it means, with the reason and the way out."""
+    """Report each constraint that the cluster ignores wholly or in part, with the reason and the fix."""
     root = document.section("configuration")
     if root is None:
         return
@@ -83,7 +81,7 @@ def check_void(document: Document) -> Iterator[Report]:
 
 
 def _why_no_member(root: Element, nesting: Nesting, member: str) -> str:
-    """Why a constraint can't be about what a tag or template stands for; empty where it can."""
+    """Return why a constraint cannot apply to a member of a tag or template, or an empty string if it can."""
     if member in nesting:
         why = nesting.why_hidden(member)
         return f"{why}; name '{nesting.nameable(member)}'" if why else ""
@@ -106,7 +104,7 @@ def _is_scattered(resource: Element) -> bool:
 
 
 def _check_pattern(constraint: Element, nesting: Nesting) -> Iterator[Report]:
-    """One that matches nothing at all may be meant for resources to come."""
+    """Warn if a pattern matches only nested resources. A pattern with no match may be meant for future resources."""
     found = [name for name in nesting if matches(constraint, name)]
     if found and all(nesting.containers(name) for name in found):
         outermost = nesting.outermost(found[0])

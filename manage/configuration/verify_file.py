@@ -1,4 +1,4 @@
-"""What `crm_verify` looks for beyond the check of every change: nodes nobody can fence, versions out of reach."""
+"""Additional checks for `crm_verify`: unclean nodes that cannot be fenced, and schema upgrade failures."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ ATTENTION = frozenset(
         "requires.fencing", "schema.none", "upgrade",
     }
 )  # fmt: skip
-"""Warnings for which a configuration is unsound: those of Pacemaker's `crm_verify`, and a constraint without effect."""
+"""The warnings that make `crm_verify` fail: the same as in Pacemaker, plus ignored constraints."""
 
 
 def further_reports(data: bytes, found: list[Report]) -> list[Report]:
-    """Return warnings to be told after those that `verify_cib` has found."""
+    """Return the additional `crm_verify` warnings. `found` holds the reports of `verify_cib`."""
     try:
         root = Document.from_bytes(data).root
     except ParseError:
@@ -46,7 +46,7 @@ def _not_upgradable(root: Element) -> list[Report]:
 
 
 def _unclean_nodes(root: Element) -> list[Report]:
-    """Return the nodes that would have to be fenced before anything is recovered; ask the policy engine."""
+    """Run the scheduler and return a warning for each node that must be fenced before recovery."""
     if root.find("status") is None:
         return []
     cluster = schedule(unpack(Document(root), as_run=is_of_pacekeeper(root)), int(time.time())).cluster

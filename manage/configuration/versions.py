@@ -1,4 +1,4 @@
-"""Earlier versions of the configuration, as this node has kept them, and going back to one."""
+"""List and restore the earlier configuration versions that this node has archived."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ from manage.ground.failure import Failure
 
 
 class Checkpoint(Struct, frozen=True):
-    """A version that was committed; the first is the one before what is in force."""
+    """An archived configuration version. Number 1 is the version just before the current one."""
 
     number: int
     version: str
     written: str
-    """Since when it was in force, and by whom, as far as that is known."""
+    """When and by whom this version was committed, if known."""
     changed: tuple[str, ...]
-    """What the commit after it changed; empty where that was only the document's head."""
+    """The objects that the next commit changed. Empty if it changed only attributes of the root element."""
 
 
 def kept_versions(directory: Path) -> tuple[ArchivedCib, ...]:
-    """The configurations kept in a directory, the one in force first. Raises Failure where there is but that."""
+    """Return the archived configurations, the current one first. Raises Failure if there is no earlier one."""
     try:
         found = archived(directory)
     except OSError as error:
@@ -40,7 +40,7 @@ def kept_versions(directory: Path) -> tuple[ArchivedCib, ...]:
 
 
 def checkpoints(versions: tuple[ArchivedCib, ...]) -> list[Checkpoint]:
-    """Each version but the one in force, with what was changed then."""
+    """Return a checkpoint for each version except the current one."""
     found = []
     for number, (newer, older) in enumerate(pairwise(versions), 1):
         between = WorkingCopy.between(*(parse_xml(Path(each.path).read_bytes()) for each in (older, newer)))
@@ -49,10 +49,10 @@ def checkpoints(versions: tuple[ArchivedCib, ...]) -> list[Checkpoint]:
 
 
 def take_version(copy: WorkingCopy, version: ArchivedCib) -> None:
-    """Let a working copy have the configuration of an earlier version; `commit` restores it. Raises Failure."""
+    """Load an archived configuration into a working copy, ready to be committed. Raises Failure."""
     take_document(copy, Path(version.path).read_bytes(), version.path)
 
 
 def take_document(copy: WorkingCopy, data: bytes, name: str) -> None:
-    """Let a working copy have the configuration of this document in the place of its own. Raises Failure."""
+    """Replace a working copy's configuration with the one in `data`. Raises Failure."""
     load_xml(copy, data, name)

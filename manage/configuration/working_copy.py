@@ -1,4 +1,4 @@
-"""A configuration that is being edited: every change is made whole or not at all."""
+"""An editable copy of the configuration, with atomic changes, undo and redo."""
 
 from __future__ import annotations
 
@@ -68,29 +68,29 @@ _NAMING_RESOURCES = (Container, Bundle, Constraint, Tag, RawXml)
 
 
 class Loading(Struct):
-    """What is known while a text is taken in."""
+    """The state of a bulk load into a working copy."""
 
     former: dict[str, Element] = field(default_factory=dict)
-    """Objects that were taken away and may come again, by name: their ids are kept."""
+    """The previous versions of replaced objects, by name. Redefined objects reuse their internal IDs."""
     exactly: bool = False
-    """Whether objects become what the text says; else values are added to those that options and nodes have."""
+    """Whether option sets and nodes are replaced by the loaded text instead of merged with it."""
     open_references: list[OpenReference] = field(default_factory=list)
-    """To what may come later in the text."""
+    """References to objects that may be defined later in the text."""
 
 
 class WorkingCopy:
-    """The `cib` element as it was read, and a copy of it that changes.
+    """An editable copy of a CIB, together with the original that it was read from.
 
-    Invariant: whoever changes the copy does it by the methods of `document`, whose journal so has all that was done.
-    Every public method that changes something either does it all or raises LanguageError and changes nothing.
+    All changes must go through the methods of `document`, so that its journal is complete. Each public method either
+    succeeds entirely, or raises LanguageError and changes nothing.
     """
 
     def __init__(
         self, cib: Element, is_running: Callable[[str], bool] | None = None, *, with_status: bool = True
     ) -> None:
-        """`cib` stays as it is. `is_running` tells whether a resource is active, for refusing what would orphan it.
+        """Copy `cib` for editing. `is_running` is used to reject changes that would orphan an active resource.
 
-        The status is most of a large document: the copy has an empty one unless it is `with_status`.
+        Without `with_status`, the copy gets an empty status section, which saves most of the work for a large CIB.
         """
         self.base = cib
         copy = clone(cib) if with_status else without_status(cib)
@@ -99,29 +99,29 @@ class WorkingCopy:
         self.document = Document(copy)
         self.is_running = is_running or (lambda resource: False)
         self.notices: list[str] = []
-        """What was done besides what was asked; whoever shows them empties the list."""
+        """Messages about the side effects of edits. The caller clears the list after displaying it."""
         self.let_go: set[str] = set()
-        """Primitives that were removed or renamed by force: whoever did that knows that they may run."""
+        """Primitives that were deleted with force or renamed. A commit does not ask again if they are running."""
         self._pending_comments: list[str] = []
         self.loading: Loading | None = None
-        """While many objects are changed at once."""
+        """Set while a bulk load is in progress."""
         self._done: list[tuple[str, int]] = []
-        """Command lines that have changed something, each with the mark of the journal before it."""
+        """The undo stack: each command line with the journal position before it."""
         self._undone: list[tuple[str, list[JournalEntry]]] = []
-        """Those that were taken back, each with what that did."""
+        """The redo stack: each undone command line with the journal entries of its undo."""
         self._noted = 0
-        """The mark after the last of them."""
+        """The journal position after the last recorded command."""
         self._compared: tuple[JournalEntry | None, bool] = None, False
         self._refused: JournalEntry | None = None
 
     @classmethod
     def from_bytes(cls, data: bytes, is_running: Callable[[str], bool] | None = None) -> WorkingCopy:
-        """A copy of the document `data`. Raises MalformedXml."""
+        """Create a working copy from serialised XML. Raises MalformedXml."""
         return cls(parse_xml(data), is_running)
 
     @classmethod
     def between(cls, base: Element, cib: Element) -> WorkingCopy:
-        """A copy of `base` that has got the configuration of another document."""
+        """Create a working copy whose pending changes turn the configuration of `base` into the one in `cib`."""
         copy = cls(base)
         copy.document.set_attributes(copy.cib, cib.items())
         copy.become(clone(configuration_in(cib)))
@@ -139,12 +139,12 @@ class WorkingCopy:
 
     @cached_property
     def index(self) -> NameIndex:
-        """What the configuration has now."""
+        """The index of the current objects by name and reference."""
         return NameIndex(self.document)
 
     @property
     def schema(self) -> str:
-        """The name of the schema that the document claims."""
+        """The CIB's schema name, from `validate-with`."""
         return self.cib.get("validate-with", "")
 
     def objects(self) -> list[Element]:
@@ -152,72 +152,72 @@ class WorkingCopy:
         return objects_of(self.root)
 
     def find(self, identifier: str) -> Element | None:
-        """The object that people call by this name; resources before nodes of the same name."""
+        """Return the object with this name or ID, preferring a resource to a node of the same name."""
         found = self.find_all(identifier)
         return found[0] if found else None
 
     def find_all(self, identifier: str) -> list[Element]:
-        """All objects of that name or id, nodes last."""
+        """Return all objects with this name or ID, nodes last."""
         return self.index.objects(identifier)
 
     def find_node(self, name: str) -> Element | None:
-        """The node of that name or id; a name goes first."""
+        """Return the node with this name, or failing that, with this ID."""
         nodes = [each for each in self.find_all(name) if each.tag == "node"]
         return min(nodes, key=lambda each: each.get("uname") != name, default=None)
 
     def names(self, *tags: str) -> list[str]:
-        """The names of all objects of these elements, or of all."""
+        """Return the names of the objects with the given XML tags, or of all objects."""
         return [object_id(element) for element in self.objects() if not tags or element.tag in tags]
 
     def node_names(self) -> list[str]:
-        """The names of all nodes that have an entry."""
+        """Return the names of the nodes in the `nodes` section."""
         return self.names("node")
 
     def member_names(self) -> list[str]:
-        """Those of them that have a vote."""
+        """Return the names of the voting nodes."""
         return list(voters(self.document))
 
     def all_node_names(self) -> list[str]:
-        """The names of all nodes, also of those that resources bring: remote nodes, guests, and those of bundles."""
+        """Return the names of all nodes, including remote, guest and bundle nodes."""
         return list(dict.fromkeys((*self.node_names(), *voteless_nodes(self.document))))
 
     @property
     def changed(self) -> bool:
-        """True where something differs from what was read."""
+        """Whether the working copy differs from the original CIB."""
         if self._compared[0] is not self.document.last_entry:
             self._compared = self.document.last_entry, bool(compare_by_journal(self.base, self.document))
         return self._compared[1]
 
     @property
     def is_untouched(self) -> bool:
-        """Whether there is nothing in it that reading again would lose, not even something to undo."""
+        """Whether a reload would lose nothing: no changes, pending comments or undo history."""
         return not self._done and not self._undone and not self._pending_comments and not self.changed
 
     @property
     def text(self) -> str:
-        """The whole document in one line."""
+        """The whole CIB as a single line of XML."""
         return to_line(self.cib)
 
     def note_refusal(self) -> None:
-        """Remember that it could not be committed."""
+        """Record that a commit of the current state was rejected."""
         self._refused = self.document.last_entry
 
     @property
     def was_refused(self) -> bool:
-        """Whether it is as it could not be committed."""
+        """Whether the working copy is unchanged since its last rejected commit."""
         return self._refused is not None and self._refused is self.document.last_entry
 
-    # --- taking back
+    # --- undo and redo
 
     def note_step(self, line: str) -> None:
-        """Remember what a command line has done, so that it can be taken back."""
+        """Record the changes of a command line as one undo step."""
         if (mark := self.document.mark()) != self._noted:
             self._done.append((line.strip(), self._noted))
             self._undone.clear()
             self._noted = mark
 
     def undo(self) -> str:
-        """Take the last step back that has made a difference; returns its line, empty where there is none."""
+        """Undo the last step that changed something. Return its command line, or an empty string if there is none."""
         changes, taken_back = compare_by_journal(self.base, self.document), list[JournalEntry]()
         while self._done:
             line, self._noted = self._done.pop()
@@ -228,11 +228,11 @@ class WorkingCopy:
         return ""
 
     def redo(self) -> str:
-        """Take a step again that was taken back; returns its line, empty where there is none."""
+        """Redo the last undone step. Return its command line, or an empty string if there is none."""
         if not self._undone:
             return ""
         line, taken_back = self._undone.pop()
-        self.document.undo_to(self._noted)  # what a line has left that failed since
+        self.document.undo_to(self._noted)  # Discard partial changes from commands that failed since.
         self.document.reverse(taken_back)
         self._done.append((line, self._noted))
         self._noted = self.document.mark()
@@ -240,7 +240,7 @@ class WorkingCopy:
 
     @contextmanager
     def whole(self) -> Iterator[None]:
-        """Undo everything when the change fails."""
+        """Roll back all changes and notices if the enclosed block raises an exception."""
         mark, said = self.document.mark(), list(self.notices)
         try:
             yield
@@ -251,13 +251,13 @@ class WorkingCopy:
 
     @contextmanager
     def following(self, *, may_add: bool = True, equips: bool = False, scope: Around | None = None) -> Iterator[None]:
-        """Around a change that may put resources into containers or take them out: what refers to them follows."""
+        """After the enclosed block, update references to resources that moved into or out of groups and clones."""
         following = Following(self.document, scope, may_add=may_add, equips=equips)
         yield
         self.notices += following.catch_up()
 
     def become(self, configuration: Element) -> None:
-        """Have this element, which stands in no document, in the place of its own."""
+        """Replace the whole configuration with the given detached element."""
         if parent_of(self.root) is None:
             self.document.insert(self.cib, configuration)
         else:
@@ -266,9 +266,9 @@ class WorkingCopy:
     # --- entering lines
 
     def enter(self, line: str, words: list[Word] | None = None) -> None:
-        """Take in one configuration line; a comment waits for the next object. Raises LanguageError.
+        """Parse and apply one crm line. A comment line is attached to the next object. Raises LanguageError.
 
-        `words`: those of the line, where it was split already.
+        Pass `words` if the line has already been split.
         """
         text = line.strip()
         if text.startswith("#"):
@@ -289,13 +289,13 @@ class WorkingCopy:
             self.notices += doubts(thing)
 
     def forget_comments(self) -> None:
-        """Comments belong to the object that follows at once; something else came."""
+        """Discard pending comments, because they were not immediately followed by an object."""
         self._pending_comments = []
 
     def put(self, thing: ConfigurationObject, update: bool = False) -> Element:
-        """Add an object; with `update` it may take the place of one of the same name. Returns its element.
+        """Add an object and return its element. With `update`, replace any object of the same name.
 
-        Options and nodes are merged, value by value, into what is there.
+        Option sets and nodes are merged into the existing ones, value by value.
         """
         if self.loading is not None or not isinstance(thing, _NAMING_RESOURCES):
             return self._put(thing, update)
@@ -351,21 +351,21 @@ class WorkingCopy:
         return element
 
     def _context_without(self, previous: Element | None) -> Context:
-        """What building an object needs to know, where it takes the place of another one."""
+        """Return a build context in which the IDs of the replaced object `previous` are free."""
         open_references = None if self.loading is None else self.loading.open_references
         return Context(self.root, partial(self.index.is_used, without=previous), open_references)
 
     def free_id(self, wanted: str) -> str:
-        """That id, with a number behind it where it is in use."""
+        """Return `wanted`, with a numeric suffix if that ID is in use."""
         return self._context_without(None).free_id(wanted)
 
     @property
     def has_former_access(self) -> bool:
-        """Whether access lists have the form that they had before pacemaker-2.0."""
+        """Whether the CIB uses the ACL syntax from before schema pacemaker-2.0."""
         return version_of(self.schema) < (2, 0)
 
     def _put_user(self, thing: User, update: bool) -> Element:
-        """Permissions of a user go into a role of his own, as in an upgrade."""
+        """Add a legacy ACL user, moving its permissions into a generated role as a schema upgrade would."""
         roles = thing.roles
         if thing.permissions:
             role = f"auto-{thing.id}"
@@ -374,7 +374,7 @@ class WorkingCopy:
         return self.put(AclTarget("acl_target", thing.id, roles), update)
 
     def _as_clone(self, thing: Container) -> Container:
-        """The current form of `ms`: a promotable clone."""
+        """Convert a legacy `ms` resource to a promotable clone."""
         self.notices.append(f"ms {thing.id} is written in its current form, a clone with promotable=true")
         sets = list(thing.sets)
         place = next((n for n, content in enumerate(sets) if content.keyword == "meta" and not content.rules), None)
@@ -398,7 +398,7 @@ class WorkingCopy:
         if isinstance(thing, Node):
             nodes = [e for name in (thing.name, thing.id) if name for e in self.find_all(name) if e.tag == "node"]
             alike = [e for e in nodes if thing.name == e.get("uname") or thing.id == e.get("id") != ""]
-            # Of two entries for one name, which a renumbered node leaves behind, the line means the one with its id.
+            # A renumbered node can leave two entries with the same name. Prefer the one with the matching ID.
             return min(alike, key=lambda e: (thing.name != e.get("uname"), thing.id != e.get("id")), default=None)
         return next((e for e in self.find_all(thing.id) if e.tag != "node"), None)
 
@@ -437,7 +437,7 @@ class WorkingCopy:
     # --- members of containers
 
     def modify_group(self, group: str, verb: str, member: str, where: str = "", neighbour: str = "") -> None:
-        """`modgroup`: add a primitive to a group (after or before another member), or take one out."""
+        """Add a primitive to a group, optionally before or after another member, or remove it."""
         element = self.find(group)
         if element is None or element.tag != "group":
             raise LanguageError("modgroup", f"there is no group '{group}'{self.suggest(group, 'group')}")
@@ -463,14 +463,14 @@ class WorkingCopy:
     # --- removing, renaming, values
 
     def delete(self, identifiers: list[str], force: bool = False) -> None:
-        """Remove objects; what refers to them is adjusted, with a notice each. A running resource needs `force`."""
+        """Delete objects and update the references to them. Deleting a running resource requires `force`."""
         before = primitives(self.root) if force else []
         named = [(identifier, self.find(identifier)) for identifier in identifiers]
         with self.whole(), self.following():
             for identifier, element in named:
                 if element is None:
                     raise LanguageError("delete", f"there is no object '{identifier}'{self.suggest(identifier)}")
-                if self.root in element.iterancestors():  # it may have gone with another one
+                if self.root in element.iterancestors():  # It may have been removed with another object.
                     remove_object(self, element, force)
         if force:
             self.let_go.update(set(before).difference(primitives(self.root)))
@@ -494,7 +494,7 @@ class WorkingCopy:
         self.let_go.add(old)
 
     def set_value(self, path: str, value: str) -> None:
-        """`set id.name value`, `set id.op[.interval].name value`: change one value that is there."""
+        """Change the existing value at the path `ID.NAME` or `ID.OPERATION[.INTERVAL].NAME`."""
         with self.whole():
             target, attribute = find_value(self, path)
             self.document.set_attribute(target, attribute, value)
@@ -504,35 +504,35 @@ class WorkingCopy:
                     self.document.set_attribute(target, "id", made)
 
     def get_value(self, path: str) -> str:
-        """The value that `set` would change."""
+        """Return the value at a path that `set_value` accepts."""
         target, attribute = find_value(self, path)
         return target.get(attribute, "")
 
     def erase(self, nodes: bool = False) -> None:
-        """Remove everything but the nodes, or the nodes alone."""
+        """Remove all objects except the nodes, or only the nodes if `nodes` is set."""
         self.empty_sections(nodes)
         self.drop_empty_topology()
 
     def empty_sections(self, nodes: bool = False) -> None:
-        """Take away all objects but the nodes, or the nodes alone; what then has no content may not stay."""
+        """Empty all sections except `nodes`, or only that section. Call `drop_empty_topology` afterwards."""
         for section in children(self.root):
             if (section.tag == "nodes") == nodes:
                 for child in list(section):
                     self.document.remove(child)
 
     def drop_empty_topology(self) -> None:
-        """Take away a fencing topology without levels, which no schema allows."""
+        """Remove the fencing topology section if it has no levels."""
         for section in children(self.root):
             if section.tag == "fencing-topology" and not children(section):
                 self.document.remove(section)
 
     def suggest(self, name: str, *tags: str) -> str:
-        """The end of a sentence that proposes the name which is nearest, where one is near."""
+        """Return a "did you mean" suffix with the closest object name, or an empty string."""
         return did_you_mean(name, self.names(*tags))
 
 
 def name_of(thing: ConfigurationObject) -> str:
-    """What people call the object by that a line describes, as `object_id` has it for an element."""
+    """Return the name by which users refer to a parsed object, like `object_id` for an element."""
     if isinstance(thing, Properties):
         return thing.id or DEFAULT_SET_IDS[thing.keyword]
     return thing.name if isinstance(thing, Node) else thing.id
@@ -543,7 +543,7 @@ def _is(element: Element | None, tag: str) -> bool:
 
 
 def _is_alike(previous: Element, element: Element) -> bool:
-    """Whether one can take the place of the other: of the same kind, or a clone in its old and in its present form."""
+    """Return whether two objects have the same type, treating `master` and `clone` as one type."""
     return tag_of(previous) == tag_of(element) or {tag_of(previous), tag_of(element)} == {"master", "clone"}
 
 
@@ -554,14 +554,14 @@ def _members_of(thing: ConfigurationObject) -> tuple[str, ...]:
 
 
 def _named_by(thing: ConfigurationObject) -> list[str]:
-    """What a constraint or a tag names."""
+    """Return the IDs that a constraint or tag refers to."""
     if isinstance(thing, Tag):
         return list(thing.members)
     return thing.named if isinstance(thing, Constraint) else []
 
 
 def _take_place(document: Document, previous: Element, element: Element) -> None:
-    """Put an object into the place of its earlier version, with its members and remarks."""
+    """Replace an object with its new version, carrying over its members and comments."""
     hand_over(document, previous, element)
     for child in children(previous):
         if child.tag in RESOURCES:
@@ -571,7 +571,7 @@ def _take_place(document: Document, previous: Element, element: Element) -> None
 
 
 def _check_rules(previous: Element | None, element: Element) -> None:
-    """A rule would make values conditional that were given without one."""
+    """Reject adding a rule to an existing set, which would make the set's other values conditional."""
     if previous is None or not has_rule(element):
         return
     raise LanguageError(

@@ -1,4 +1,4 @@
-"""What all rooms stand on: errors and remedies, options and durations as people write them, files on disk.
+"""Utilities shared by all of `manage`: errors, remedies, option and duration parsing, and file access.
 
-It touches files that it is told, and knows nothing of clusters.
+This package has no knowledge of clusters.
 """

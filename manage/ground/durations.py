@@ -1,4 +1,4 @@
-"""Durations: read from a command line (`10`, `10s`, `500ms`, `2min`), and said in words."""
+"""Parse command-line durations (`10`, `10s`, `500ms`, `2min`) and format durations for display."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from manage.ground.options import UsageError
 
 _UNITS = ((86_400, "d"), (3_600, "h"), (60, "min"), (1, "s"))
 _SHORT_S = 10
-"""Below it tenths matter."""
+"""Durations below this many seconds are shown with one decimal."""
 
 
 def seconds(text: str, option: str, *, bare_ms: bool = False) -> float:
-    """The time in seconds; a bare number counts seconds (with `bare_ms` milliseconds). Raises UsageError."""
+    """Parse a duration into seconds. A bare number means seconds, or milliseconds with `bare_ms`. Raises UsageError."""
     if bare_ms and is_number(text):
         return int(text) / 1000
     try:
@@ -22,7 +22,7 @@ def seconds(text: str, option: str, *, bare_ms: bool = False) -> float:
 
 
 def in_words(duration_s: float) -> str:
-    """A duration as people say it, in its two greatest units: `2 h 5 min`; short ones with tenths: `0.4 s`."""
+    """Format a duration in its two largest units, such as `2 h 5 min`, or as `0.4 s` if it is short."""
     if duration_s < _SHORT_S and duration_s != int(duration_s):
         return f"{max(duration_s, 0):.1f} s"
     left, parts = round(duration_s), []

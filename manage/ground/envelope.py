@@ -1,4 +1,4 @@
-"""XML as the tools answer it: elements being written, and the envelope `pacemaker-result` around every answer."""
+"""Build the XML output of the command-line tools, including the `pacemaker-result` root element."""
 
 from __future__ import annotations
 
@@ -9,27 +9,27 @@ API_VERSION = "2.42"
 
 
 class XmlTag:
-    """An element being written."""
+    """A lightweight XML element for building tool output."""
 
     __slots__ = ("attributes", "below", "name", "raw", "text")
 
     def __init__(self, name: str, /, text: str = "", **attributes: object) -> None:
         self.name, self.text = name, text
         self.raw = ""
-        """Text that stands in the element as it is, in a CDATA section."""
+        """Text to write unescaped, in a CDATA section."""
         self.attributes = {
             key.rstrip("_").replace("__", "-"): _value(value) for key, value in attributes.items() if value is not None
         }
         self.below: list[XmlTag] = []
 
     def add(self, name: str, /, text: str = "", **attributes: object) -> XmlTag:
-        """A new last child."""
+        """Append a child element and return it."""
         child = XmlTag(name, text, **attributes)
         self.below.append(child)
         return child
 
     def lines(self, depth: int = 0) -> list[str]:
-        """The element, one line for each tag."""
+        """Serialise the element as indented lines, one per tag."""
         pad = "  " * depth
         pairs = (f" {name}={in_quotes(value)}" for name, value in self.attributes.items())
         head = self.name + "".join(pairs)
@@ -52,7 +52,7 @@ def envelope(request: str) -> XmlTag:
 
 
 def finish(root: XmlTag, code: int, errors: list[str] | tuple[str, ...] = ()) -> str:
-    """Close an envelope with the exit code; the whole text."""
+    """Append the exit status and errors to the result element, and return the complete XML text."""
     status = root.add("status", code=code, message=text_of(code))
     if errors:
         below = status.add("errors")
