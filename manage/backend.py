@@ -143,7 +143,8 @@ class FileBackend(Backend):
     def client(self) -> Client:
         """Raise BackendError, because a file has no cluster connection."""
         raise BackendError(
-            exit_codes.DISCONNECT, f"this needs the running cluster, but the commands work on the file {self._path}"
+            exit_codes.DISCONNECT,
+            f"this command needs the running cluster, but the current CIB is the file {self._path}",
         )
 
 
@@ -214,7 +215,9 @@ class LiveBackend(Backend):
     def _warn_of_minority(self, kept_on: int) -> None:
         if kept_on and not self._is_majority(kept_on):
             # A forced write that only a minority has stored can be lost later.
-            self._tell(f"forced; on the disks of {kept_on} node(s) now")
+            self._tell(
+                f"the forced change is stored on only {kept_on} node(s), which is not a majority, so it may be lost"
+            )
 
     def _is_majority(self, count: int) -> bool:
         try:
@@ -258,7 +261,7 @@ def own_name(backend: Backend) -> str:
     if not backend.live:
         return os.uname().nodename
     if names_server():
-        raise BackendError(exit_codes.USAGE, "this machine is no node of the cluster: say which one is meant")
+        raise BackendError(exit_codes.USAGE, "this machine is not a cluster node: specify a node name")
     return backend.client().state().node
 
 

@@ -84,14 +84,18 @@ def check_own(pem: bytes, node: str) -> list[str]:
         key = load_pem_private_key(pem[begin:], None)
         known = x509.load_pem_x509_certificate(_certificate_in(pem))
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
-        raise NotSigned(f"it has no private key and certificate that can be read ({error})") from error
+        raise NotSigned(f"cannot read a private key and a certificate ({error})") from error
     if key.public_key() != known.public_key():
-        raise NotSigned("the key is not that of the first certificate")
+        raise NotSigned("the private key does not match the first certificate")
     names, ends = names_and_end(pem)
     if ends < datetime.now(UTC).timestamp():
-        raise NotSigned(f"it ended on {known.not_valid_after_utc:%Y-%m-%d}")
+        raise NotSigned(f"the certificate expired on {known.not_valid_after_utc:%Y-%m-%d}")
     fitting = any(name == node or (name.startswith("*.") and name[1:] == node[node.find(".") :]) for name in names)
-    return [] if fitting else [f"it is not for {node}, but for {', '.join(names) or 'no name that browsers read'}"]
+    return (
+        []
+        if fitting
+        else [f"the certificate is not valid for {node} (subject alternative names: {', '.join(names) or 'none'})"]
+    )
 
 
 def names_in(pem: bytes, ca: bytes) -> list[str]:
@@ -139,7 +143,7 @@ def _issue(
     except (ValueError, TypeError) as error:
         raise NotSigned(str(error)) from error
     if not isinstance(signer, ec.EllipticCurvePrivateKey) or signer.public_key() != issuer.public_key():
-        raise NotSigned("the key is not that of the certificate")
+        raise NotSigned("the private key does not match the certificate")
     key = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     builder = _builder(subject, issuer.subject, key.public_key(), signer.public_key(), days)
@@ -163,7 +167,7 @@ def _certificate_in(pem: bytes) -> bytes:
     """Return the PEM data from the first certificate onwards, skipping any key. Raises `NotSigned`."""
     begin = pem.find(b"-----BEGIN CERTIFICATE-----")
     if begin < 0:
-        raise NotSigned("there is no certificate in it")
+        raise NotSigned("no PEM certificate was found")
     return pem[begin:]
 
 

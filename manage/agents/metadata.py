@@ -210,7 +210,7 @@ def describe(metadata: AgentMetadata) -> str:
         star = "*" if parameter.required else ""
         lines += ["", f"{parameter.name}{star} ({parameter.kind}{default}): {parameter.short}"]
         lines += [f"    {line.strip()}" for line in parameter.long.splitlines() if line.strip()]
-    lines += ["", "Operations' advised values:", ""]
+    lines += ["", "Recommended operation settings:", ""]
     for action in metadata.actions:
         values = " ".join(f"{name}={value}" for name, value in action.attributes if name != "depth")
         lines.append(f"    {action.name:<13} {values}")

@@ -49,20 +49,20 @@ class TrialStep(Struct, frozen=True):
     is_advice: bool = False
 
 
-_WATCH = TrialStep("monitor", "of what runs", interval_ms=_INTERVAL_MS)
+_WATCH = TrialStep("monitor", "while running", interval_ms=_INTERVAL_MS)
 _GONE = TrialStep("monitor", "after the stop", (_NOT_RUNNING,))
 _LIFE = (
     _WATCH,
-    TrialStep("monitor", "that asks what runs here (a probe)"),
-    TrialStep("start", "of what runs already"),
+    TrialStep("monitor", "(probe) while running"),
+    TrialStep("start", "while already running"),
     _WATCH,
 )
-_END = (TrialStep("stop"), _GONE, TrialStep("stop", "of what is stopped already"), _GONE)
+_END = (TrialStep("stop"), _GONE, TrialStep("stop", "while already stopped"), _GONE)
 _PROMOTION = (
-    TrialStep("demote", "of what is not promoted"),
+    TrialStep("demote", "while unpromoted"),
     TrialStep("promote"),
-    TrialStep("monitor", "of what is promoted", (_PROMOTED,), _INTERVAL_MS),
-    TrialStep("promote", "of what is promoted already"),
+    TrialStep("monitor", "while promoted", (_PROMOTED,), _INTERVAL_MS),
+    TrialStep("promote", "while already promoted"),
     TrialStep("demote"),
     _WATCH,
 )
@@ -78,7 +78,7 @@ def try_agent(agent: AgentName, file: str, parameters: dict[str, str]) -> Iterat
     try:
         metadata = parse_metadata(said.output)
     except MalformedXml as error:
-        yield TrialFinding("meta-data", said.reason or f"it is no XML: {error}")
+        yield TrialFinding("meta-data", said.reason or f"the output is not well-formed XML: {error}")
         return
     yield trial.judge(TrialStep("meta-data"), said)
     yield from check_metadata(metadata, agent.type)
@@ -88,7 +88,7 @@ def try_agent(agent: AgentName, file: str, parameters: dict[str, str]) -> Iterat
         yield finding
         if not finding.good:
             return
-    yield trial.run(TrialStep("stop", "of what was never started"))
+    yield trial.run(TrialStep("stop", "before the first start"))
     try:
         yield from _live(trial)
     finally:
@@ -158,18 +158,18 @@ def _advised_ms(metadata: AgentMetadata, action: str) -> int:
 def check_metadata(metadata: AgentMetadata, name: str) -> Iterator[TrialFinding]:
     """Check an agent's metadata for missing or inconsistent entries."""
     if metadata.name != name:
-        yield TrialFinding("name in the meta-data", f"it is '{metadata.name}', the file's is '{name}'")
+        yield TrialFinding("name in the meta-data", f"'{metadata.name}' does not match the file name '{name}'")
     actions = {action.name: dict(action.attributes) for action in metadata.actions}
     missing = [each for each in _NEEDED if each not in actions]
     yield TrialFinding("actions in the meta-data", f"{', '.join(missing)} missing" if missing else "")
     untimed = [each for each, attributes in actions.items() if "timeout" not in attributes]
     yield TrialFinding(
-        "timeouts in the meta-data", f"{', '.join(untimed)} without one" if untimed else "", is_advice=True
+        "timeouts in the meta-data", f"no timeout for {', '.join(untimed)}" if untimed else "", is_advice=True
     )
     names = [parameter.name for parameter in metadata.parameters]
     twice = sorted({each for each in names if names.count(each) > 1})
     yield TrialFinding("parameters in the meta-data", f"{', '.join(twice)} described twice" if twice else "")
     silent = [each.name for each in metadata.parameters if not (each.short and each.long and each.kind)]
     silent += [] if metadata.short and metadata.long else ["the agent"]
-    text = f"{', '.join(silent)} without shortdesc, longdesc or type" if silent else ""
+    text = f"shortdesc, longdesc or type is missing for {', '.join(silent)}" if silent else ""
     yield TrialFinding("descriptions in the meta-data", text, is_advice=True)

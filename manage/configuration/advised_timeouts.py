@@ -71,7 +71,9 @@ def apply_advised_timeouts(copy: WorkingCopy, name: str) -> None:
     element = _primitive(copy, name)
     advised = _advised_timeouts(element)
     if advised is None:
-        raise LanguageError("", f"the agent of '{name}' is not on this node, so that its advice is not known")
+        raise LanguageError(
+            "", f"cannot read the recommended timeouts of '{name}': its agent is not installed on this node"
+        )
     operations = next((child for child in children(element) if child.tag == "operations"), None)
     if operations is None:
         operations = copy.document.add(element, "operations")

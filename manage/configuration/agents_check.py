@@ -138,7 +138,7 @@ def _short_timeouts(element: Element, metadata: AgentMetadata) -> list[Report]:
         except ValueFormatError:
             continue
         if is_short:
-            text = f"the timeout of {name} is {given}, the agent advises {advised[name]} or more"
+            text = f"the {name} timeout is {given}, but the agent advises at least {advised[name]}"
             reports.append(Report(SHORT_TIMEOUT, "warning", text, "primitive", element.get("id", "")))
     return reports
 
@@ -152,7 +152,7 @@ def _ask(executor: AgentSource, standard: str, provider: str, kind: str) -> Agen
 
 def _missing(element: Element, standard: str, provider: str, kind: str) -> Report:
     if standard not in standards():
-        why = f"the class '{standard}' is not supported; supported are {', '.join(standards())}"
+        why = f"the class '{standard}' is not supported; use one of {', '.join(standards())}"
     elif standard == "ocf" and not agent_types("ocf", provider):
         why = f"there is no provider '{provider}' on this node{did_you_mean(provider, providers_of('ocf'))}"
     else:
@@ -173,8 +173,9 @@ def _hasty_stop(copy: WorkingCopy, source: Element, element: Element, metadata: 
         return []
     identifier = element.get("id", "")
     text = (
-        f"a stop that takes more than {given} has failed, for which the node is fenced; the agent advises "
-        f"{advised}{'s' if advised.isdigit() else ''}: `crm configure default-timeouts {identifier}`"
+        f"the default stop timeout is {given}, but the agent advises "
+        f"{advised}{'s' if advised.isdigit() else ''}. If a stop times out, the node is fenced. Apply "
+        f"the advised timeouts: run 'crm configure default-timeouts {identifier}'"
     )
     return [Report("agent.timeout", "warning", text, "primitive", identifier)]
 
@@ -203,14 +204,17 @@ def _parameters(element: Element, sources: list[Element], standard: str, metadat
             reports.append(Report("agent.parameter.unknown", "warning", text, "primitive", identifier))
     if standard == "stonith" and not by_reference and not given & _SAYS_WHOM and belongs_to_one_machine(metadata):
         text = (
-            "nothing says which nodes it is for: where it is the board of one machine, it would reset that one for any "
-            "other, which then counts as down. Set pcmk_host_list"
+            "the device has no host list. If it controls the BMC of one machine, fencing any other node "
+            "would reset the wrong machine and be reported as successful, which can corrupt data. "
+            f"Specify the node that it fences: run 'crm resource param {identifier} set pcmk_host_list "
+            "NODE'"
         )
         reports.append(Report("fencing.anybody", "warning", text, "primitive", identifier))
     if standard == "stonith" and _unfences(metadata) and not _provides_unfencing(sources):
         text = (
-            "it takes disks or ports from a node, and nothing gives them back before resources start there: "
-            f"'crm resource meta {identifier} set provides unfencing'"
+            "the device cuts a node off from its disks or switch ports, but access is not restored "
+            f"before resources start there. Enable unfencing: run 'crm resource meta {identifier} set "
+            "provides unfencing'"
         )
         reports.append(Report("fencing.provides", "warning", text, "primitive", identifier))
     return reports
@@ -293,7 +297,13 @@ class _Agent:
 
 
 def _report(parameter: tuple[str, str], value: str, names: list[str]) -> Report:
-    text = f"{parameter[1]}={value} is that of {', '.join(names[:-1])} as well"
+    text = f"{parameter[1]}={value} is also used by {', '.join(names[:-1])}"
     if parameter == _MOUNT:
-        return Report("agent.unique", "warning", f"{text}: no node may run both", "primitive", names[-1])
-    return Report("agent.unique", "error", f"{text}: '{parameter[1]}' must be unique", "primitive", names[-1])
+        return Report(
+            "agent.unique",
+            "warning",
+            f"{text}. Make sure that these resources never run on the same node",
+            "primitive",
+            names[-1],
+        )
+    return Report("agent.unique", "error", f"{text}, but '{parameter[1]}' must be unique", "primitive", names[-1])

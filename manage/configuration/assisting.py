@@ -30,7 +30,7 @@ def make_template(copy: WorkingCopy, names: list[str]) -> str:
     agents = {tuple(element.get(part, "") for part in _AGENT) for element in primitives}
     if len(agents) != 1:
         listed = ", ".join(sorted(agent_text(*agent) for agent in agents))
-        raise LanguageError("template", f"one template is for one agent, these have several: {listed}")
+        raise LanguageError("template", f"the primitives must all use the same agent, but they use {listed}")
     agent = next(iter(agents))
     name = _free_name(copy, f"template-{agent[2].lower()}")
     template = new_element(
@@ -54,7 +54,7 @@ def _similar(copy: WorkingCopy, name: str) -> Element:
     if element.tag != "primitive":
         raise LanguageError("template", f"'{name}' is {a_kind(element)}: only primitives have a template")
     if element.get("template"):
-        raise LanguageError("template", f"'{name}' has the template '{element.get('template')}' already")
+        raise LanguageError("template", f"'{name}' already uses the template '{element.get('template')}'")
     return element
 
 
@@ -141,9 +141,9 @@ def make_weak_bond(copy: WorkingCopy, names: list[str], may: Callable[[str], boo
                 "weak-bond", f"there is no resource '{name}'{did_you_mean(name, copy.names(*RESOURCES))}"
             )
     if len(set(names)) < 2:
-        raise LanguageError("weak-bond", "a bond needs two resources or more")
+        raise LanguageError("weak-bond", "specify at least two resources")
     constraint, dummy = _free_name(copy, "place-constraint"), _free_name(copy, "place-dummy")
-    if not may(f"Make the colocation {constraint} and the resource {dummy}, which does nothing?"):
+    if not may(f"Create the colocation {constraint} and the dummy resource {dummy}?"):
         return None
     copy.enter(f"primitive {dummy} ocf:heartbeat:Dummy")
     copy.enter(f"colocation {constraint} inf: ( {' '.join(dict.fromkeys(names))} ) {dummy}")

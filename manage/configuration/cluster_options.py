@@ -29,16 +29,19 @@ class OptionList(Struct, frozen=True):
 OF_CLUSTER = OptionList(
     "cluster-options",
     "Cluster options",
-    "They hold for the whole cluster and stand in the configuration section crm_config, in a cluster_property_set.",
+    "These options apply to the whole cluster. They are stored in a cluster_property_set in the crm_config section.",
     CLUSTER_OPTIONS,
 )
 OF_PRIMITIVES = OptionList(
-    "primitive-meta", "Primitive meta-attributes", "They tell the cluster how to treat a resource.", RESOURCE_META
+    "primitive-meta",
+    "Primitive meta-attributes",
+    "These attributes control how the cluster manages a resource.",
+    RESOURCE_META,
 )
 OF_DEVICES = OptionList(
     "fence-attributes",
     "Fencing resource common parameters",
-    "Every fencing device has them beside those of its agent; the cluster reads them itself.",
+    "Every fence device accepts these parameters in addition to its agent's. The cluster interprets them itself.",
     DEVICE_PARAMETERS,
 )
 _TYPES = {"time_of_day": "string"}

@@ -18,9 +18,9 @@ class Conflict(Exception):
 
     def __init__(self, objects: list[str]) -> None:
         super().__init__(
-            "changed by somebody else meanwhile: "
+            "conflicting changes were committed while you were editing: "
             + ", ".join(objects)
-            + " (refresh drops your changes and reads again)"
+            + ". To discard your changes and reload the configuration, run 'refresh'"
         )
         self.objects = objects
 

@@ -166,9 +166,9 @@ class Following:
             if references[0].is_listed and not _keeps_apart(element):
                 for reference in references:
                     reference.become(self._document, named)
-                self._said.append(f"{_title(element)} now is about {', '.join(named)}, not {container}")
+                self._said.append(f"{_title(element)} now refers to {', '.join(named)} instead of {container}")
                 continue
-            self._said.append(f"{_title(element)} now is about {named[0]}")
+            self._said.append(f"{_title(element)} now refers to {named[0]}")
             copies = {heir: _copy_for(element, container, heir) for heir in named[1:]}
             for reference in references:
                 reference.become(self._document, named[:1])
@@ -182,7 +182,7 @@ class Following:
         if any(_meaning(each) == _meaning(made) for each in self._naming(name, children(section))):
             return
         if not self._may_add:
-            self._said.append(f"{_title(model)} does not hold for {name} any more")
+            self._said.append(f"{_title(model)} no longer applies to {name}")
             return
         used = ids_in(self._root)
         for part in descendants(made):
@@ -191,7 +191,7 @@ class Following:
                 part.set("id", free)
                 used.add(free)
         self._document.insert(section, made)
-        self._said.append(f"{_title(made)} made: {model.get('id')} goes on to hold for {name}")
+        self._said.append(f"{_title(made)} created, so that {model.get('id')} still applies to {name}")
 
     # --- a member leaves a container that stays, or joins a group
 
@@ -209,10 +209,10 @@ class Following:
                 if made is not None and self._equips:
                     self._add(made, element, name)
                 elif not self._naming(name, [element]):
-                    self._said.append(f"{_title(element)} stays with {container}: it does not hold for {name} any more")
+                    self._said.append(f"{_title(element)} stays with {container} and no longer applies to {name}")
             for tag in tags:
                 for element in self._naming(tag, self._constraints()):
-                    self._said.append(f"{_title(element)} stays with tag {tag}: it does not hold for {name} any more")
+                    self._said.append(f"{_title(element)} stays with tag {tag} and no longer applies to {name}")
 
     def _join(self, name: str) -> None:
         """For a resource that joined a group, remove constraints that the group implies or that it inherited
@@ -228,7 +228,7 @@ class Following:
             model = by_id.get(element.get("id", "").removesuffix(f"-{name}"), element)
             if model is not element and group in self._before and self._is_inherited(element, model, name):
                 self._document.remove(element)
-                self._said.append(f"{_title(element)} removed: for {name} holds what holds for {group}")
+                self._said.append(f"{_title(element)} removed: {name} now follows the settings of {group}")
             elif element in constraints and self._naming(group, [element]):
                 self._among_members(element, group)
 
@@ -241,9 +241,12 @@ class Following:
         """Remove a constraint between members of one resource if it is redundant, and otherwise warn about it."""
         if self._is_implied(constraint):
             self._document.remove(constraint)
-            self._said.append(f"{_title(constraint)} removed: {whole} says the same")
+            self._said.append(f"{_title(constraint)} removed: {whole} already implies it")
         elif constraint.tag in ("rsc_order", "rsc_colocation"):
-            self._said.append(f"{_title(constraint)} can't follow: it is between parts of {whole}; change or delete it")
+            self._said.append(
+                f"{_title(constraint)} cannot be updated automatically because it relates members of {whole} "
+                f"to each other. Change or delete it: run 'crm configure edit {constraint.get('id')}'"
+            )
 
     def _is_implied(self, constraint: Element) -> bool:
         """Return whether a constraint is already implied by the group that contains all its resources."""
@@ -279,7 +282,7 @@ class Following:
                     self._among_members(element, clone_id)
                 continue
             for name in dict.fromkeys(each.name for each in hidden):
-                self._said.append(f"{_title(element)} now is about {after.nameable(name)}, not {name}")
+                self._said.append(f"{_title(element)} now refers to {after.nameable(name)} instead of {name}")
             self._document.set_attributes(element, changed.items())
             for part in list(element):
                 self._document.remove(part)
@@ -305,7 +308,10 @@ class Following:
             for name in moved:
                 why = after.why_hidden(name)
                 if why and before.nameable(name) == name and after[name].get("template") in templates:
-                    self._said.append(f"{_title(constraint)} can't follow: it names the template of {name}, and {why}")
+                    self._said.append(
+                        f"{_title(constraint)} cannot be updated automatically: it refers to the template of "
+                        f"{name}, and {why}"
+                    )
                 self._said += pattern_changes(constraint, before.outermost(name), after.outermost(name))
 
 
@@ -313,8 +319,8 @@ def pattern_changes(constraint: Element, old: str, new: str) -> list[str]:
     """Return a notice if a resource's new top-level ID changes whether a constraint's pattern matches it."""
     held, holds = matches(constraint, old), matches(constraint, new)
     if held and not holds:
-        return [f"{_title(constraint)} can't follow: its pattern matches {old}, but not {new}"]
-    return [f"{_title(constraint)} holds for {new} too: its pattern matches it"] if holds and not held else []
+        return [f"{_title(constraint)} cannot be updated automatically: its pattern matches {old}, but not {new}"]
+    return [f"{_title(constraint)} now also applies to {new}, which matches its pattern"] if holds and not held else []
 
 
 def _title(element: Element) -> str:

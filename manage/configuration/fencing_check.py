@@ -16,11 +16,17 @@ from stonith.parameter_warnings import parameter_warnings
 from stonith.plan import device_sets
 from stonith.topology import UnreadableLevel, levels_for, pattern_problem
 
-_NO_FENCING = "it confirms what it was asked for and switches nothing: a node that runs would be taken for dead"
+_NO_FENCING = (
+    "this agent reports success without fencing anything, so a running node would be considered down, which "
+    "can corrupt data"
+)
 _SWITCHES_NOTHING = {"null": _NO_FENCING, "fence_dummy": _NO_FENCING, "fence_heuristics_ping": _NO_FENCING}
 """Agents that are for tests, or that only add a condition to a level with a real device."""
 _ASKS_THE_NODE = ("ssh", "external/ssh", "suicide")
-_UNRECOVERED = ": when it is lost, nothing that ran there is recovered"
+_UNRECOVERED = (
+    ". If the node fails, its resources will not be recovered. Correct the fencing configuration, or add a "
+    "device: run 'crm cluster fence-setup'"
+)
 TWO_NODES = 2
 
 
@@ -38,12 +44,13 @@ def check_fencing(document: Document) -> Iterable[Report]:
     own = _by_watchdog(fencing, members)
     if fencing.watchdog_ms and members and not own:
         text = (
-            "it has no effect with fewer than three nodes: both halves would keep quorum, and nobody could know which "
-            "one has reset itself"
+            "watchdog fencing has no effect with fewer than three nodes, because both sides of a "
+            "network partition would keep quorum and neither could assume that the other has reset "
+            "itself"
         )
         yield Report("fencing.watchdog", "warning", text, "nvpair", "fencing-watchdog-timeout")
     if not fencing.devices:
-        text = "a watchdog counts for members only, and there is no fencing device" + _UNRECOVERED
+        text = "watchdog fencing does not cover remote nodes, and no fence device is configured" + _UNRECOVERED
         remote = (name for name in names if name not in members and own)
         yield from (Report("fencing.node", "warning", text, "node", name) for name in remote)
     if not fencing.devices or not names:
@@ -97,7 +104,7 @@ def _check_names(device: Device, names: list[str]) -> Iterable[Report]:
         return
     for named in static_names(device):
         if not any(is_same_node(named, name) for name in names):
-            text = f"it is to fence '{named}', but no node has this name{did_you_mean(named, names)}"
+            text = f"the device is configured to fence '{named}', but no node has this name{did_you_mean(named, names)}"
             yield Report("fencing.host", "warning", text, "primitive", device.id)
 
 
@@ -109,9 +116,9 @@ def _check_levels(document: Document, names: list[str]) -> Iterable[Report]:
         elif level.target_pattern and not pattern_problem(level.target_pattern):
             means = TopologyLevel(level.target_pattern, level.index, level.devices, "pattern")
             if not any(levels_for(name, (means,)) for name in names):
-                text = f"no node has a name that matches '{level.target_pattern}' (a POSIX extended expression)"
+                text = f"no node name matches the POSIX extended regular expression '{level.target_pattern}'"
         if text:
-            yield Report("fencing.level", "warning", f"{text}, so it is never used", "fencing-level", level.id)
+            yield Report("fencing.level", "warning", f"this level is never used: {text}", "fencing-level", level.id)
 
 
 def _check_use(devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...], names: list[str]) -> Iterable[Report]:
@@ -124,22 +131,37 @@ def _check_use(devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...], n
         reached = [name for name in names if may_fence(device, name)]
         text = ""
         if not reached:
-            text = "it fences none of the nodes"
+            text = (
+                "the device cannot fence any node. Correct its pcmk_host_list or pcmk_host_map: run 'crm "
+                f"configure edit {device.id}'"
+            )
         elif not any(_is_used(device, levels_of[name]) for name in reached):
-            text = f"it is never used: the levels of {', '.join(reached)} do not name it"
+            text = (
+                f"the device is never used, because the fencing levels of {', '.join(reached)} do not "
+                "include it. Add it to a level: run 'crm configure edit fencing_topology'"
+            )
         elif device.agent in _SWITCHES_NOTHING and any(_is_enough(device, levels_of[name]) for name in reached):
-            text = f"{_SWITCHES_NOTHING[device.agent]}. Put it into a level with a device that switches something"
+            text = (
+                f"{_SWITCHES_NOTHING[device.agent]}. Use it only in a fencing level together with a real "
+                "device; see 'crm help configure fencing_topology'"
+            )
         elif device.only_listens and (
             late := [name for name in reached if _is_late(device, name, devices, levels_of[name])]
         ):
             text = (
-                f"{', '.join(late)} would be reset while the dump is written: it has to be a level by itself, "
-                "and the first one"
+                f"{', '.join(late)} would be reset while writing a crash dump. Make this device the only "
+                "one in the first fencing level; see 'crm help configure fencing_topology'"
             )
         elif _has_capitals(device):
-            text = "plugins of the classic stack are told names in small letters: write the nodes in its hostlist so"
+            text = (
+                "classic STONITH plugins receive node names in lower case. Write the names in hostlist in "
+                f"lower case: run 'crm configure edit {device.id}'"
+            )
         elif device.agent in _ASKS_THE_NODE:
-            text = "it has the node reset itself: one that hangs, or can't be reached, is not fenced"
+            text = (
+                "this agent relies on the node to reset itself, so it cannot fence a hung or unreachable "
+                "node. Set up a real fence device: run 'crm cluster fence-setup'"
+            )
         if text:
             yield Report("fencing.device", "warning", text, "primitive", device.id)
 
@@ -179,10 +201,10 @@ def _why_not(name: str, devices: tuple[Device, ...], levels: tuple[TopologyLevel
     except UnreadableLevel:
         return ""  # Reported elsewhere, as an error in that level.
     if not usable:
-        return "no fencing device names it in pcmk_host_list or pcmk_host_map"
+        return "no fence device lists this node in pcmk_host_list or pcmk_host_map"
     ways = device_sets(usable, mine)
     if not ways:
-        return "each of its fencing levels has a device that is not there, is stopped or does not name it"
+        return "each fencing level of this node includes a device that is missing, is stopped or cannot fence the node"
     if all(any(device.only_listens for device in way) for way in ways):
-        return "it can be fenced only while it writes a crash dump, since no level does without fence_kdump"
+        return "this node can be fenced only while it writes a crash dump, because every level requires fence_kdump"
     return ""

@@ -43,7 +43,7 @@ def _upgrade(cib: Element) -> list[str]:
         section = None if holder is None else parent_of(holder)
         if holder is not None and section is not None and (where := tag_of(section)) in DEFAULT_SET_IDS:
             _name_as_usual(cib, holder, DEFAULT_SET_IDS[where])
-            said.append(f"{pair.get('name')}={pair.get('value')} stands in {where} now, no longer in property")
+            said.append(f"{pair.get('name')}={pair.get('value')} was moved from the cluster properties to {where}")
     return said
 
 

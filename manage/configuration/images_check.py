@@ -31,7 +31,7 @@ def check_images(cib: Element, before: Element | None = None) -> list[Report]:
             continue
         image = runtime.get("image", "")
         if missing := _missing(str(runtime.tag), image):
-            text = f"the image {image} has no {', '.join(missing)}, which agents need: add that to the image"
+            text = f"the image {image} lacks programs that resource agents need: add {', '.join(missing)} to the image"
             reports.append(Report("bundle.image", "warning", text, "bundle", bundle.get("id", "")))
     return reports
 

@@ -166,7 +166,7 @@ def _refuse_second(thing: ConfigurationObject, names: set[str]) -> None:
     if isinstance(thing, (Properties, Node, Monitor, RawXml)):
         return
     if thing.id in names:
-        raise LanguageError("", f"'{thing.id}' stands twice in this text")
+        raise LanguageError("", f"'{thing.id}' is defined twice in the input")
     names.add(thing.id)
 
 

@@ -68,7 +68,7 @@ def parse_text(text: str, source: str) -> list[LoadedObject]:
             remarks.append(line.strip())
             continue
         if line.split()[0] in _COMMANDS:
-            way = f"a file with commands is for 'crm configure <{source}'"
+            way = f"to execute a file of commands, run 'crm configure <{source}'"
             problems.append(f"{source}:{number}: '{line.split()[0]}' is a command, not an object: {way}")
             continue
         try:
@@ -79,7 +79,7 @@ def parse_text(text: str, source: str) -> list[LoadedObject]:
             problems += [f"{source}:{place}: {error}{hint}", *error.pointer()]
         remarks = []
     if problems:
-        sentence = f"{source} has lines that cannot be understood; nothing was taken over"
+        sentence = f"{source} has syntax errors; nothing was loaded"
         raise Failure(exit_codes.ERROR, sentence, tuple(problems))
     if remarks and entries:
         last = entries.pop()  # Attach trailing comments to the last object.
@@ -90,9 +90,9 @@ def parse_text(text: str, source: str) -> list[LoadedObject]:
 def _hint(word: str, is_first: bool) -> str:
     """Return a hint if a syntax error is probably caused by a missing or misplaced backslash."""
     if word.startswith("\\"):
-        return " (a backslash continues a line only where nothing follows it)"
+        return " (a backslash continues a line only if it is the last character)"
     if not is_first and is_object_word(word):
-        return " (the line above ends in a backslash, which makes this one a part of it)"
+        return " (the previous line ends in a backslash, so this line continues it)"
     if is_first and (word in _PARTS or "=" in word):
-        return " (a part of the object above? Then the line before this one must end in a backslash)"
+        return " (if this line continues the object above, end the previous line with a backslash)"
     return ""

@@ -20,10 +20,13 @@ def unmask(element: Element, *known: Element) -> list[str]:
         before = next((value for root in known if (value := _value(root, identifier, pair)) not in (None, now)), None)
         # A saved interrupted edit masks only the password. The text around it may have changed.
         if before is None or (now != MASK and masked_text(before) != now):
-            said.append(f"{name} of {identifier} has the value {MASK}, which show prints for secrets: set the real one")
+            said.append(
+                f"{name} of {identifier} is set to {MASK}, the placeholder that 'show' prints for secrets: "
+                "replace it with the real value"
+            )
         else:
             pair.set("value", before)
-            said.append(f"{name} of {identifier} keeps its value, which was masked in this text")
+            said.append(f"{name} of {identifier} was masked in the input and keeps its previous value")
     return said
 
 

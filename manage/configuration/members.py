@@ -32,7 +32,7 @@ def set_members(copy: WorkingCopy, container: Element, members: tuple[str, ...])
         if parent is not None and parent is not container and parent.tag in CONTAINERS:
             raise LanguageError(
                 kind,
-                f"'{name}' is in {kind_of(parent)} '{parent.get('id')}' already: take it out of there first",
+                f"'{name}' is already in {kind_of(parent)} '{parent.get('id')}': remove it from there first",
                 word=name,
             )
         elements.append(element)

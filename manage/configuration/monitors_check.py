@@ -20,7 +20,10 @@ def check_monitors(document: Document) -> Iterator[Report]:
     """Yield a warning for each primitive that defines no monitor. A disabled monitor is a deliberate choice."""
     for name, monitors in _monitors(document):
         if not monitors:
-            text = f"it has no monitor, so a failure goes unnoticed. Add one with 'crm configure monitor {name} 30s'"
+            text = (
+                "the resource has no monitor, so a failure goes unnoticed. Add one with 'crm configure "
+                f"monitor {name} 30s'"
+            )
             yield Report("resource.unmonitored", "warning", text, "primitive", name)
 
 

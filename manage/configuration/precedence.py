@@ -40,8 +40,8 @@ def going_before(holder: Element, tag: str, name: str, value: str) -> list[str]:
             continue
         is_sometimes = has_rule(source)
         if other != value:
-            when = " while its rule holds" if is_sometimes else ""
-            found.append(f"{name}={other} in the set '{source.get('id')}' goes before {name}={value}{when}")
+            when = " while its rule applies" if is_sometimes else ""
+            found.append(f"{name}={other} in the set '{source.get('id')}' overrides {name}={value}{when}")
         if not is_sometimes:
             break
     return found
@@ -66,5 +66,5 @@ def _in_vain(sets: list[Element]) -> Iterable[Report]:
                 continue
             deciding, other = decided.setdefault(name, (content.get("id", ""), value))
             if other != value:
-                text = f"{name}={value} has no effect: the set '{deciding}' says {name}={other}, and goes before"
+                text = f"{name}={value} has no effect: {name}={other} in the set '{deciding}' overrides it"
                 yield Report("value.in-vain", "warning", text, str(content.tag), content.get("id", ""))

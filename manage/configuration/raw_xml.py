@@ -41,7 +41,9 @@ def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
         raise LanguageError("xml", f"the id '{identifier}' is in use by {a_kind(previous)}", word=identifier)
     inner = [e.get("id", "") for e in descendants(element) if e.tag in RESOURCES and e is not element]
     if identifier in inner:
-        raise LanguageError("xml", f"the id '{identifier}' is that of the element and of one in it", word=identifier)
+        raise LanguageError(
+            "xml", f"the id '{identifier}' is used by both the element and a resource inside it", word=identifier
+        )
     for name in inner:
         known = next((e for e in copy.find_all(name) if e.tag in RESOURCES), None)
         if known is not None and not (previous is not None and previous in known.iterancestors()):

@@ -138,10 +138,10 @@ def drop_references(document: Tree, identifier: str) -> list[str]:
         name = f"{tag_of(element)} {element.get('id')}"
         if _drop_from(document, element, identifier):
             document.remove(element)
-            said.append(f"{name} removed: it was about {identifier}")
+            said.append(f"{name} removed: it referred to {identifier}")
             said += drop_references(document, element.get("id", ""))
         else:
-            said.append(f"{name} adjusted: {identifier} taken out")
+            said.append(f"{name} adjusted: it no longer refers to {identifier}")
     return said
 
 

@@ -47,14 +47,14 @@ def fate_of(names: list[str], after: Document, decision: TransitionSummary | Non
     stopping = f"{not_configured(stopped)}: the cluster will stop {'it' if len(stopped) == 1 else 'them'}"
     if not (left := [name for name in names if name not in stops]):
         return Fate(stopping)
-    verb = "is not in the new configuration, and goes" if len(left) == 1 else "are not in the new configuration, and go"
-    staying = f"{', '.join(left)} {verb} on running, {_cause(left, after)}"
+    verb = "is not in the new configuration" if len(left) == 1 else "are not in the new configuration"
+    staying = f"{', '.join(left)} {verb} but will keep running {_cause(left, after)}"
     return Fate(f"{stopping}; {staying}" if stopped else staying, staying)
 
 
 def not_configured(names: list[str]) -> str:
     """Return a message that the resources are running but missing from the new configuration."""
-    return f"{', '.join(names)} {'runs and is' if len(names) == 1 else 'run and are'} not in the new configuration"
+    return f"{', '.join(names)} {'is' if len(names) == 1 else 'are'} running but not in the new configuration"
 
 
 def _cause(left: list[str], after: Document) -> str:
@@ -64,7 +64,7 @@ def _cause(left: list[str], after: Document) -> str:
     if options.maintenance_mode:
         return "until maintenance-mode ends"
     if options.stonith_enabled and not fencing_devices(after):
-        return "since nothing is stopped while fencing is enabled without a device (stonith-enabled=false ends that)"
+        return "because the cluster stops nothing while stonith-enabled is true and no fence device is configured"
     status = read_status(after)
     views = [each for view in status.resources for each in view.primitives() if base_name(each.id) in left]
     places = {node.name for view in views for node in view.nodes}
@@ -74,4 +74,4 @@ def _cause(left: list[str], after: Document) -> str:
         return (
             "because rsc_defaults leave it unmanaged" if len(left) == 1 else "because rsc_defaults leave them unmanaged"
         )
-    return "since the cluster can stop nothing there now"
+    return "because the cluster cannot currently stop resources on the affected nodes"

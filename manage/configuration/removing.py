@@ -24,7 +24,7 @@ def remove_object(copy: WorkingCopy, element: Element, force: bool) -> None:
     if tag == "template":
         for user in [e for e in copy.objects() if e.get("template") == name]:
             remove_object(copy, user, force)
-            copy.notices.append(f"primitive {object_id(user)} removed: it was made from template {name}")
+            copy.notices.append(f"primitive {object_id(user)} removed: it was based on template {name}")
     if tag == "bundle":
         # Delete the bundle's primitive too. On its own, it would start directly on the nodes.
         for member in [object_id(child) for child in children(element) if child.tag == "primitive"]:

@@ -87,18 +87,30 @@ class UnitsCheck:
         if not LsbClass({}, INHERITED).hands_over(script):
             return
         if self._units.is_masked_by_package(unit):
-            yield "agent.nothing", f"the script {script} does nothing beside systemd: its package has masked the unit"
+            yield (
+                "agent.nothing",
+                (f"the init script {script} does nothing under systemd, because its package has masked the unit"),
+            )
         else:
-            yield "agent.masked", f"the unit {unit} is masked, and does not start here: `systemctl unmask {unit}`"
+            yield (
+                "agent.masked",
+                (f"the unit {unit} is masked and cannot start on this node. Unmask it: run 'systemctl unmask {unit}'"),
+            )
 
     def _about_unit(self, name: str) -> Iterator[tuple[str, str]]:
         starters = self._starters
         if starters.goes_with_disabling(name):
             own = short(starters.own_name(name))
-            yield "agent.alias", f"{name} is a name that {own} has only while it is enabled: configure systemd:{own}"
+            yield (
+                "agent.alias",
+                (f"{name} is an alias that exists only while {own} is enabled. Use the agent systemd:{own} instead"),
+            )
         yield from (("agent.enabled", text) for text in self._started(name))
         if others := starters.loose_parts(name):
-            text = f"{name} runs nothing itself, so that a failure is not noticed; what runs is {', '.join(others)}"
+            text = (
+                f"{name} is a wrapper unit without processes, so a failure goes unnoticed. Use "
+                f"{', '.join(others)} as the resource instead"
+            )
             yield "agent.nothing", text
 
     def _about_package(self, kind: str) -> Iterator[tuple[str, str]]:
@@ -107,8 +119,9 @@ class UnitsCheck:
         for unit in dict.fromkeys(self._starters.own_name(name) for name in _PACKAGED[kind]):
             if self._units.has(unit) and (wanted := self._starters.wanted(unit)) is not None:
                 text = (
-                    f"systemd starts {short(unit)} with {wanted.by}, beside the server that this agent runs: "
-                    f"`systemctl disable --now {wanted.unit}` on every node"
+                    f"systemd starts {short(unit)} with {wanted.by}, in addition to the server that this "
+                    "agent runs. Two instances can corrupt shared data. Stop and disable the unit: run "
+                    f"'systemctl disable --now {wanted.unit}' on every node"
                 )
                 yield "agent.enabled", text
 
@@ -116,16 +129,23 @@ class UnitsCheck:
         starters = self._starters
         if (wanted := starters.wanted(name)) is not None:
             yield (
-                f"systemd starts {name} with {wanted.by}, whatever the cluster does: "
-                f"`systemctl disable {wanted.unit}` on every node"
+                f"systemd starts {name} with {wanted.by}, so it can run on several nodes at once and "
+                f"corrupt shared data. Disable the unit: run 'systemctl disable {wanted.unit}' on every "
+                "node"
             )
         for trigger in starters.triggers(name):
-            starts = f"{trigger} starts {name} where the cluster has stopped it"
+            starts = f"{trigger} can start {name} on a node where the cluster has stopped it"
             if (enabled := starters.wanted(trigger)) is not None:
                 if enabled != wanted:
-                    yield f"{starts}: `systemctl disable --now {enabled.unit}` on every node"
+                    yield (
+                        f"{starts}, which can corrupt shared data. Stop and disable the trigger: run "
+                        f"'systemctl disable --now {enabled.unit}' on every node"
+                    )
             elif trigger in starters.pulls(name) and not self._is_resource(trigger):
-                yield f"{starts}, and stays after it: put systemd:{trigger} before it in a group"
+                yield (
+                    f"{starts}, because the trigger stays active. Add a systemd:{trigger} resource before "
+                    "this one in a group"
+                )
 
     def _is_resource(self, unit: str) -> bool:
         agents = (each for tag in ("primitive", "template") for each in self._cib.iter(tag))

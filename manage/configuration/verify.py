@@ -48,7 +48,10 @@ def check_engine(document: Document) -> Iterator[Report]:
     if any(pair.get("value") == NAME for pair in said):
         for each in document.root.iter("primitive", "template"):
             if what := what_needs_corosync(each):
-                text = f"it is {what}, which lives on Corosync: 'crm cluster engine corosync' puts the cluster on it"
+                text = (
+                    f"{what} requires Corosync, but this cluster uses the native stack. Switch the cluster "
+                    "stack: run 'crm cluster engine corosync'"
+                )
                 yield Report("resource.engine", "warning", text, tag_of(each), each.get("id", ""), each.sourceline or 0)
 
 
@@ -69,11 +72,11 @@ def check_void(document: Document) -> Iterator[Report]:
         for name in dict.fromkeys(reference.name for reference in references_of(constraint)):
             if name in nesting:
                 if why := nesting.why_hidden(name):
-                    yield _report("error", f"it is ignored: {why}; name '{nesting.nameable(name)}'", constraint)
+                    yield _report("error", f"{why}. Refer to '{nesting.nameable(name)}' instead", constraint)
                 continue
             for member in stands_for.get(name, ()):
                 if why := _why_no_member(root, nesting, member):
-                    yield _report("error", f"it is ignored: '{name}' stands for '{member}', and {why}", constraint)
+                    yield _report("error", f"'{name}' expands to '{member}', and {why}", constraint)
         if constraint.tag == "rsc_colocation":
             yield from _check_colocation(constraint, nesting, stands_for)
         if constraint.get("rsc-pattern") is not None:
@@ -84,17 +87,21 @@ def _why_no_member(root: Element, nesting: Nesting, member: str) -> str:
     """Return why a constraint cannot apply to a member of a tag or template, or an empty string if it can."""
     if member in nesting:
         why = nesting.why_hidden(member)
-        return f"{why}; name '{nesting.nameable(member)}'" if why else ""
+        return f"{why}. Refer to '{nesting.nameable(member)}' instead" if why else ""
     element = find_by_id(root, member)
-    return "nothing has that id" if element is None else f"that is {a_kind(element)}, not a resource"
+    return (
+        "no object has that id. Correct the reference"
+        if element is None
+        else (f"that is {a_kind(element)}, not a resource. Correct the reference")
+    )
 
 
 def _check_colocation(constraint: Element, nesting: Nesting, stands_for: dict[str, list[str]]) -> Iterator[Report]:
     dependent, primary = constraint.get("rsc", ""), constraint.get("with-rsc", "")
     if all(name in stands_for and name not in nesting for name in (dependent, primary)):
-        yield _report("error", "it is ignored: both sides are tags or templates; write it with sets", constraint)
+        yield _report("error", "both sides are tags or templates. Use resource sets instead", constraint)
     elif primary in nesting and score_or(constraint.get("score")) >= INFINITY and _is_scattered(nesting[primary]):
-        text = f"it is ignored: the members of '{primary}' need not be on one node (collocated=false); name one of them"
+        text = f"the members of '{primary}' can run on different nodes (collocated=false). Refer to one member instead"
         yield _report("warning", text, constraint)
 
 
@@ -108,8 +115,8 @@ def _check_pattern(constraint: Element, nesting: Nesting) -> Iterator[Report]:
     found = [name for name in nesting if matches(constraint, name)]
     if found and all(nesting.containers(name) for name in found):
         outermost = nesting.outermost(found[0])
-        text = f"it is ignored: its pattern matches '{found[0]}', but of that only the outermost id counts"
-        yield _report("warning", f"{text}, which is '{outermost}'", constraint)
+        text = f"its pattern matches '{found[0]}', but patterns apply only to top-level resources"
+        yield _report("warning", f"{text}. Make it match '{outermost}'", constraint)
 
 
 def _report(severity: Severity, text: str, constraint: Element) -> Report:

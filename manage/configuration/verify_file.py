@@ -41,7 +41,7 @@ def _not_upgradable(root: Element) -> list[Report]:
     if not result.version or not result.failures:
         return []
     why = result.failures[0].sentence()
-    text = f"it cannot be upgraded beyond {result.version}, but later versions of Pacemaker need {NEWEST}: {why}"
+    text = f"the CIB cannot be upgraded beyond {result.version}, but later versions of Pacemaker need {NEWEST}: {why}"
     return [Report("upgrade", "warning", text, "cib", attribute="validate-with")]
 
 
@@ -50,5 +50,8 @@ def _unclean_nodes(root: Element) -> list[Report]:
     if root.find("status") is None:
         return []
     cluster = schedule(unpack(Document(root), as_run=is_of_pacekeeper(root)), int(time.time())).cluster
-    text = "it is unclean, but there is no device to fence it: what ran there is not recovered"
+    text = (
+        "the node is unclean, but no device can fence it, so its resources cannot be recovered. Configure a "
+        "fence device: run 'crm cluster fence-setup'"
+    )
     return [Report("node.unclean", "warning", text, "node", node.name) for node in cluster.nodes if node.unclean]

@@ -326,7 +326,8 @@ class WorkingCopy:
         if previous is not None and not (merging or update) and tag_of(previous) != "fencing-topology":
             raise LanguageError(
                 kind_of(previous),
-                f"the id '{object_id(previous)}' is in use by {a_kind(previous)}: choose another id, or change that",
+                f"the id '{object_id(previous)}' is in use by {a_kind(previous)}: choose another id, or "
+                "edit the existing object",
                 word=object_id(previous),
             )
         element = build(thing, self._context_without(previous), former)
@@ -335,7 +336,9 @@ class WorkingCopy:
         self.notices += unmask(element, self.root, self.base)
         if previous is not None and not isinstance(thing, Properties) and not _is_alike(previous, element):
             raise LanguageError(
-                kind_of(element), f"'{object_id(previous)}' is {a_kind(previous)} already", word=object_id(previous)
+                kind_of(element),
+                f"'{object_id(previous)}' already exists as {a_kind(previous)}",
+                word=object_id(previous),
             )
         if isinstance(thing, Properties) and not (exactly or (update and thing.id)):
             _check_rules(previous, element)
@@ -375,7 +378,7 @@ class WorkingCopy:
 
     def _as_clone(self, thing: Container) -> Container:
         """Convert a legacy `ms` resource to a promotable clone."""
-        self.notices.append(f"ms {thing.id} is written in its current form, a clone with promotable=true")
+        self.notices.append(f"ms {thing.id} was converted to its current equivalent, a clone with promotable=true")
         sets = list(thing.sets)
         place = next((n for n, content in enumerate(sets) if content.keyword == "meta" and not content.rules), None)
         pair = Pair("promotable", "true")
@@ -427,7 +430,7 @@ class WorkingCopy:
             if other.get("name") == "monitor" and other.get("interval") == thing.interval:
                 raise LanguageError(
                     "monitor",
-                    f"'{thing.id}' has a monitor with interval {thing.interval} already: use another interval",
+                    f"'{thing.id}' already has a monitor with interval {thing.interval}: use another interval",
                     word=thing.id,
                 )
         made.set("id", context.free_id(f"{thing.id}-monitor-{thing.interval}"))
@@ -450,7 +453,7 @@ class WorkingCopy:
             members.remove(member)
         else:
             if member in members:
-                raise LanguageError("modgroup", f"'{member}' is in group '{group}' already")
+                raise LanguageError("modgroup", f"'{member}' is already in group '{group}'")
             place = len(members)
             if where:
                 if neighbour not in members:
@@ -576,8 +579,8 @@ def _check_rules(previous: Element | None, element: Element) -> None:
         return
     raise LanguageError(
         kind_of(previous),
-        f"the set '{previous.get('id')}' is there already and a rule would apply to all of it: "
-        f"name another set, as in '{kind_of(previous)} ID: rule …'",
+        f"the set '{previous.get('id')}' already exists, and the rule would apply to all its values: use "
+        f"a new set ID, as in '{kind_of(previous)} ID: rule …'",
         word=previous.get("id", ""),
     )
 
