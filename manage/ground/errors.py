@@ -1,4 +1,4 @@
-"""What is wrong with a line or with an object, for people: the object, the word, what was expected."""
+"""Errors in crm configuration lines, with position markers and spelling suggestions."""
 
 from __future__ import annotations
 
@@ -13,12 +13,11 @@ else:
 
 
 class LanguageError(Exception):
-    """A line that cannot be understood or an object that cannot be made.
+    """A configuration line is invalid, or the object that it defines cannot be created.
 
-    `subject` is what kind of object it is about ("primitive"), `message` what is wrong and how to put it right;
-    `line`, `start`, `end` mark the word, with `start` below 0 where there is none. `syntax`: the line itself cannot be
-    understood, apart from the configuration around it. `about` is the parsed object that cannot be made, where a whole
-    text of them is taken in.
+    `subject` is the object type or command, such as "primitive". `start` and `end` locate the offending word in `line`;
+    `start` is negative if it is unknown. `syntax` marks errors that do not depend on the existing configuration. In a
+    bulk load, `about` is the parsed object that failed.
     """
 
     def __init__(
@@ -49,7 +48,7 @@ class LanguageError(Exception):
         return f"{'syntax in ' if self.syntax else ''}{self.subject}: {self.message}"
 
     def pointer(self) -> list[str]:
-        """The line and, below it, carets under the word; cut to what surrounds the word in a long line."""
+        """Return the line, shortened if it is long, and a second line with carets under the offending word."""
         if self.start < 0:
             return []
         left = max(0, self.start - 50)
@@ -59,7 +58,7 @@ class LanguageError(Exception):
 
 
 def did_you_mean(word: str, known: list[str] | tuple[str, ...]) -> str:
-    """`; did you mean 'x'?`, or nothing when no known word is close, nor the only one that begins so."""
+    """Return `; did you mean 'x'?` for a unique completion or close match of `word`, or an empty string."""
     longer = [name for name in known if word and name.lower().startswith(word.lower())]
     if len(longer) == 1:
         return f"; did you mean '{longer[0]}'?"

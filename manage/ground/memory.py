@@ -1,4 +1,4 @@
-"""How much memory there is for something large."""
+"""Determine how much memory is available to this process."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from ipc.digits import is_number
 
 
 def memory_left(proc: Path = Path("/proc"), groups: Path = Path("/sys/fs/cgroup")) -> int:
-    """The bytes that this process may still take: what the machine has free, and what systemd has set for it."""
+    """Return the bytes available to this process, limited by both system memory and its cgroup."""
     found = [
         int(line.split()[1]) * 1024
         for line in _text(proc / "meminfo").splitlines()
@@ -24,7 +24,7 @@ def memory_left(proc: Path = Path("/proc"), groups: Path = Path("/sys/fs/cgroup"
 
 
 def _text(path: Path) -> str:
-    """Empty where nobody tells."""
+    """Return a file's content, or an empty string if it cannot be read."""
     try:
         return path.read_text(encoding="ascii")
     except OSError:

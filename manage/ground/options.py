@@ -1,7 +1,7 @@
-"""Command line options by a table: quick to import, bundled short options, values attached or separate.
+"""A table-driven command-line parser that imports quickly and follows the conventions of Pacemaker's tools.
 
-Rules of the classic tools: `-LS` is `-L -S`; a value may follow attached (`-d5s`), as the next word or with `=`; an
-option whose value is optional takes it attached or with `=` only; `--` ends the options.
+`-LS` means `-L -S`. A required value can be attached (`-d5s`), follow `=` or be the next word. An optional value must
+be attached or follow `=`. `--` ends the options.
 """
 
 from __future__ import annotations
@@ -15,16 +15,16 @@ from manage.ground.failure import Failure
 
 FOLLOWED_RELEASE = "3.0.2"
 VERSION_LINE = f"Pacemaker {FOLLOWED_RELEASE} (Pacekeeper {VERSION})\n"
-"""What `--version` of every tool prints: the release whose options and texts they follow, and ours."""
+"""The `--version` output: the Pacemaker release that the tools are compatible with, and our own version."""
 FEATURES = ("acls", "alerts", "cibsecrets", "systemd")
 
 REQUIRED, OPTIONAL, NONE = "required", "optional", "none"
 FOLLOWING = "following"
-"""An optional value that may be the next word, too, unless that is an option."""
+"""An optional value that may also be the next word, unless that word is an option."""
 
 
 class UsageError(Failure):
-    """A command line that makes no sense. Tools end with the exit code for wrong usage."""
+    """The command line is invalid. The tool exits with the usage error code."""
 
     def __init__(self, text: str) -> None:
         super().__init__(exit_codes.USAGE, text)
@@ -43,7 +43,7 @@ class Option:
 
 
 class Parsed:
-    """What was given: pairs in order, and the words that are no options."""
+    """A parsed command line: the options with their values, in order, and the positional arguments."""
 
     __slots__ = ("given", "standard_input", "words")
 
@@ -51,10 +51,10 @@ class Parsed:
         self.given: list[tuple[str, str]] = []
         self.words: list[str] = []
         self.standard_input: bytes | None = None
-        """What came that way, once it was read."""
+        """The content of standard input, cached after the first read."""
 
     def has(self, key: str) -> bool:
-        """True where the option was given."""
+        """Return whether the option was given."""
         return any(name == key for name, _ in self.given)
 
     def get(self, key: str, default: str = "") -> str:
@@ -66,7 +66,7 @@ class Parsed:
         return [value for name, value in self.given if name == key]
 
     def count(self, key: str) -> int:
-        """How often it was given."""
+        """Return the number of times that the option was given."""
         return len(self.all(key))
 
 
@@ -91,7 +91,7 @@ def parse(options: tuple[Option, ...], arguments: list[str]) -> Parsed:
 
 
 def named_values(words: Iterable[str]) -> dict[str, str]:
-    """Words of the form NAME=VALUE, in their order. Raises UsageError for others, and for a name that comes twice."""
+    """Parse NAME=VALUE arguments in order. Raises UsageError for any other form or a repeated name."""
     found: dict[str, str] = {}
     for word in words:
         name, equals, value = word.partition("=")

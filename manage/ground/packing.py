@@ -1,4 +1,4 @@
-"""Files whose name says that they are compressed (.bz2, .gz, .xz): read and written as if they were not."""
+"""Transparently read and write compressed files, based on their suffix (.bz2, .gz or .xz)."""
 
 from __future__ import annotations
 
@@ -14,21 +14,21 @@ from ipc.whole_files import read_whole
 from manage.ground.failure import Failure
 
 PACKED = (".bz2", ".gz", ".xz")
-"""How the names of such files end."""
+"""The suffixes of compressed files."""
 
 
 def is_packed(name: str) -> bool:
-    """Whether a file of this name is compressed."""
+    """Return whether a file name has a compression suffix."""
     return name.endswith(PACKED)
 
 
 def plain_name(name: str) -> str:
-    """The name without what says that the file is compressed."""
+    """Return a file name without its compression suffix."""
     return name[: name.rindex(".")] if is_packed(name) else name
 
 
 def open_unpacked(file: str | os.PathLike[str] | IO[bytes], name: str) -> IO[bytes]:
-    """Open a file for reading what is in it. Raises OSError; reading may raise what `read_at_most` heeds."""
+    """Open a file for reading, with decompression. Raises OSError; see `read_at_most` for errors while reading."""
     if not is_packed(name):
         return open(file, "rb") if isinstance(file, (str, os.PathLike)) else file
     return cast("IO[bytes]", _packer(name).open(file, "rb"))
@@ -39,7 +39,7 @@ def _packer(name: str) -> ModuleType:
 
 
 def read_file(name: str) -> bytes:
-    """The content of a file that somebody names. Raises Failure."""
+    """Return the decompressed content of a file. Raises Failure."""
     try:
         return unpacked(read_whole(name), name)
     except OSError as error:
@@ -47,7 +47,7 @@ def read_file(name: str) -> bytes:
 
 
 def read_at_most(file: str | os.PathLike[str] | IO[bytes], name: str, size: int) -> bytes:
-    """The first bytes of what is in a file. Raises OSError, and ValueError where it is not packed as its name says."""
+    """Return up to `size` decompressed bytes. Raises OSError, or ValueError if the compressed data is invalid."""
     try:
         with open_unpacked(file, name) as content:
             return content.read(size)
@@ -58,13 +58,13 @@ def read_at_most(file: str | os.PathLike[str] | IO[bytes], name: str, size: int)
             raise
         raise ValueError(f"{name} is not compressed as its name says: {error}") from None
     except Exception as error:
-        if type(error).__name__ not in ("LZMAError", "error"):  # lzma's and zlib's own, which have no common root
+        if type(error).__name__ not in ("LZMAError", "error"):  # The lzma and zlib errors share no base class.
             raise
         raise ValueError(f"{name} is not compressed as its name says: {error}") from None
 
 
 def unpacked(data: bytes, name: str) -> bytes:
-    """The content of a file. Raises Failure where it is not compressed as its name says, or is too much."""
+    """Decompress data according to its file name. Raises Failure if it is invalid or exceeds the size limit."""
     if not is_packed(name):
         return data
     limit = limits_here().document
@@ -79,5 +79,5 @@ def unpacked(data: bytes, name: str) -> bytes:
 
 
 def packed(data: bytes, name: str) -> bytes:
-    """What a file of this name is to contain."""
+    """Compress data according to the suffix of `name`, if it has one."""
     return cast("bytes", _packer(name).compress(data)) if is_packed(name) else data

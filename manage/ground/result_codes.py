@@ -1,4 +1,4 @@
-"""The codes that `crm_error` explains: exit codes of tools, return codes of functions, and those of older versions."""
+"""The exit codes, function return codes and legacy return codes that `crm_error` describes."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ EXIT_NAMES = {
     191: "CRM_EX_DEGRADED_PROMOTED",
     193: "CRM_EX_NONE",
 }
-"""What Pacemaker's sources call the exit codes; `ipc.exit_codes` has their texts."""
+"""Pacemaker's symbolic names for the exit codes. `ipc.exit_codes` has their descriptions."""
 
 RETURN_CODES = {
     -1001: ("error", "Error"),
@@ -95,7 +95,7 @@ RETURN_CODES = {
     -1042: ("cs_internal", "Internal corosync error"),
     -1043: ("digest_mismatch", "Digest does not match expected value"),
 }
-"""Name, after `pcmk_rc_`, and text of what a function returns; positive ones are the system's errors."""
+"""The name (without `pcmk_rc_`) and description of each return code. Positive codes are errno values."""
 
 LEGACY = {
     201: "error",
@@ -115,4 +115,4 @@ LEGACY = {
     216: "bad_nvpair",
     217: "unknown_format",
 }
-"""The return codes of Pacemaker before version 2, which mean the same as newer ones of these names."""
+"""Maps the return codes of Pacemaker 1.x to the names of their current equivalents."""

@@ -1,4 +1,4 @@
-"""Text files that people wrote, on whatever system."""
+"""Decode user-supplied text files, handling byte-order marks, UTF-16 and any line ending."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from ipc import exit_codes
 from manage.ground.failure import Failure
 
 _UTF_16 = (b"\xff\xfe", b"\xfe\xff")
-"""Byte-order marks: how some editors begin what they save as Unicode."""
+"""The UTF-16 byte-order marks."""
 
 
 def text_of(data: bytes, name: str) -> str:
-    """The text of the file `name`, with newlines alone between its lines. Raises Failure for other encodings."""
+    """Decode a UTF-8 or UTF-16 file and normalise its line endings. Raises Failure for other encodings."""
     try:
         text = data.decode("utf-16" if data.startswith(_UTF_16) else "utf-8-sig")
     except UnicodeDecodeError as error:
@@ -23,13 +23,13 @@ def text_of(data: bytes, name: str) -> str:
 
 
 def piped(stream: TextIO) -> bytes:
-    """All that comes on a stream such as the standard input, whose encoding is the text's own matter."""
+    """Read a text stream, such as standard input, as undecoded bytes."""
     buffer: BinaryIO | None = getattr(stream, "buffer", None)
     return stream.read().encode(errors="surrogateescape") if buffer is None else buffer.read()
 
 
 def piped_text(stream: TextIO) -> str:
-    """As text. Letters of a code page are carried along: they may stand in a remark only."""
+    """Read a stream as text. Invalid UTF-8 is preserved, since it is harmless in comments."""
     data = piped(stream)
     if data.startswith(_UTF_16):
         return text_of(data, "the input")
@@ -41,5 +41,5 @@ def _lines_of(text: str) -> str:
 
 
 def is_xml(data: bytes) -> bool:
-    """Whether a file begins as XML does, which says itself how it is encoded."""
+    """Return whether data starts with `<`, ignoring byte-order marks and whitespace."""
     return data.lstrip(b"\xff\xfe\xef\xbb\xbf\x00 \t\r\n").startswith(b"<")

@@ -1,4 +1,4 @@
-"""Writing a file whole or not at all, with a failure that people can read."""
+"""Write files atomically, converting errors to a readable Failure."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from manage.ground.failure import Failure
 
 
 def write_whole(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
-    """See `ipc.whole_files.replace_file`. Raises Failure."""
+    """Replace a file atomically with `ipc.whole_files.replace_file`. Raises Failure."""
     _told(replace_file, name, data, mode)
 
 
 def rewrite(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
-    """See `ipc.whole_files.rewrite_file`. Raises Failure."""
+    """Rewrite a file in place with `ipc.whole_files.rewrite_file`. Raises Failure."""
     _told(rewrite_file, name, data, mode)
 
 

@@ -1,7 +1,7 @@
-"""Directories for what is worked on: for this user alone, and gone with the work.
+"""Private temporary directories that can be cleaned up even after their process is killed.
 
-Where a process was killed, somebody removes later what it left. The two are told apart by a lock on the directory,
-which the system gives back when the process is gone.
+The owner holds a lock on its directory. The kernel releases the lock when the process ends, so a later process can
+recognise abandoned directories.
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ from pathlib import Path
 
 
 class WorkingDirectory:
-    """Goes at the end of a `with`, with the last reference to this, or with the process."""
+    """A temporary directory that is removed on leaving a `with` block, on garbage collection or at exit."""
 
     def __init__(self, place: str | os.PathLike[str] | None, prefix: str) -> None:
-        """`place`: the directory to make it in; None: the usual one for temporary files. Raises OSError."""
+        """Create the directory in `place`, or in the system's temporary directory if that is None. Raises OSError."""
         self.path, lock = _made(place, prefix)
         self._end = weakref.finalize(self, _remove, self.path, lock)
 
@@ -30,14 +30,14 @@ class WorkingDirectory:
         self.remove()
 
     def remove(self) -> None:
-        """End the work now."""
+        """Delete the directory and release its lock."""
         self._end()
 
 
 def _made(place: str | os.PathLike[str] | None, prefix: str) -> tuple[Path, int]:
     while True:
         path = tempfile.mkdtemp(dir=place, prefix=prefix)
-        # Somebody who is clearing up may be faster than the lock.
+        # A concurrent cleanup may remove the directory before it is locked.
         try:
             lock = _locked(path, fcntl.LOCK_EX)
         except FileNotFoundError:
@@ -48,7 +48,7 @@ def _made(place: str | os.PathLike[str] | None, prefix: str) -> tuple[Path, int]
 
 
 def _locked(path: str, how: int) -> int:
-    """A descriptor of a directory with a lock, where the file system has locks. Raises BlockingIOError."""
+    """Open a directory, lock it if the filesystem supports locks, and return the descriptor. Raises BlockingIOError."""
     descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
     try:
         fcntl.flock(descriptor, how)
@@ -68,7 +68,7 @@ def _remove(path: Path, lock: int) -> None:
 
 
 def abandoned(place: str | os.PathLike[str] | None, prefix: str) -> Iterator[Path]:
-    """The directories that killed processes of this user have left in a place; each is removed after it was seen."""
+    """Yield each directory left behind by this user's killed processes, and then remove it."""
     top = tempfile.gettempdir() if place is None else os.fspath(place)
     try:
         found = [entry.path for entry in os.scandir(top) if entry.name.startswith(prefix)]
@@ -80,7 +80,7 @@ def abandoned(place: str | os.PathLike[str] | None, prefix: str) -> Iterator[Pat
                 continue
             lock = _locked(path, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError:
-            continue  # it is in use, gone, or no directory
+            continue  # in use, already removed, or not a directory
         try:
             yield Path(path)
         finally:
@@ -88,6 +88,6 @@ def abandoned(place: str | os.PathLike[str] | None, prefix: str) -> Iterator[Pat
 
 
 def clear_up(place: str | os.PathLike[str] | None, prefix: str) -> None:
-    """Remove what killed processes have left in a place."""
+    """Remove the temporary directories that killed processes left behind."""
     for _ in abandoned(place, prefix):
         pass

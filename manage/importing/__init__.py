@@ -1,7 +1,5 @@
-"""The configuration of another system that does this job becomes one of ours.
+"""Convert keepalived and cman configurations to a cluster configuration.
 
-- `proposal`: the files that an importer gets, and what it proposes: objects, files for nodes, remarks
-- `formats`: which system a file is of, by its content
-- `placing`: the objects come into a working copy, the files onto the nodes
-- a room for each system, whose `propose(sources, copy)` reads the working copy and changes nothing
+Each subpackage has a `propose(sources, copy)` function that returns the objects, node files and preview notes without
+changing anything. The format is detected from the file content, and the proposal is applied in a separate step.
 """

@@ -1,4 +1,4 @@
-"""Which system a file is of. Its name says nothing: people keep copies under all kinds of names."""
+"""Select an importer by file content. The file name is ignored, because copies can have any name."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from manage.importing.proposal import NotImported, Place, Proposal, Source
 
 
 class Format(Struct, frozen=True):
-    """A kind of file. `propose` gets all files together, and raises NotImported."""
+    """An importable file format, with functions that detect it and convert a set of files."""
 
     name: str
     recognises: Callable[[bytes], bool]
@@ -25,11 +25,11 @@ FORMATS = (
     Format("cluster.conf", cman.recognises, cman.propose),
     Format("keepalived.conf", keepalived.recognises, keepalived.propose),
 )
-"""The first that recognises a file has it."""
+"""The supported formats. The first match wins."""
 
 
 def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
-    """What the files would become beside what the working copy has. Raises NotImported."""
+    """Detect the format of the files and convert them to a proposal for the working copy. Raises NotImported."""
     first = _format_of(sources[0])
     for source in sources[1:]:
         if (other := _format_of(source)) is not first:

@@ -1,4 +1,4 @@
-"""The objects of a proposal come into a working copy, and its files onto the nodes."""
+"""Apply an import proposal: run its preflight checks, add its objects and install its files."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _ASK_S = _PUT_S = 60
 
 
 def place(copy: WorkingCopy, proposal: Proposal) -> None:
-    """Add the objects, all or none; nothing that is there is replaced. Raises Failure, LanguageError."""
+    """Add a proposal's objects atomically, without replacing existing ones. Raises Failure or LanguageError."""
     entries = parse_text("\n".join(proposal.lines), "what the import made")
     things = [entry.thing for entry in entries]
     taken = [
@@ -34,11 +34,11 @@ def place(copy: WorkingCopy, proposal: Proposal) -> None:
 
 
 def unmet(requirements: Sequence[Requirement]) -> list[str]:
-    """Ask the nodes; a sentence for each that does not hold, and for each node that can't be asked."""
+    """Run the preflight checks on the nodes, and return a message for each failed check or unreachable node."""
     found: dict[str, list[str]] = {}
     for node in dict.fromkeys(each.node for each in requirements if each.node):
         own = [each for each in requirements if each.node == node]
-        # At once: some wait for an answer that should not come.
+        # Run them in parallel, because some checks succeed only by timing out.
         tests = (f"{{ {each.test}; }} </dev/null >/dev/null 2>&1 || echo {at} &" for at, each in enumerate(own))
         (ran,) = run_on([node], ["sh"], _ASK_S, "\n".join([f"PATH=$PATH:{SYSTEM_PATH}", *tests, "wait", ""]).encode())
         failed = [own[at].otherwise for at in sorted(int(word) for word in ran.out.split() if word.isdecimal())]
@@ -48,7 +48,7 @@ def unmet(requirements: Sequence[Requirement]) -> list[str]:
 
 
 def put_files(files: Sequence[NodeFile], all_nodes: Sequence[str]) -> None:
-    """Raises Failure where a node has not got its file."""
+    """Write the files to all nodes. Raises Failure if any write fails."""
     failed = [
         f"  {result.node}: {file.path}: {why(result)}"
         for file in files

@@ -1,4 +1,4 @@
-"""What an importer gets, and what it proposes."""
+"""The input and result types of the importers, and the formatting of the import preview."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _PASSWORD = re.compile(r"(?m)^((?:@\S+)?[ \t]*password[ \t]+).*")
 
 
 class Source(Struct, frozen=True):
-    """A file that was named. `node`: whose it is, where that was said (`NODE=FILE`)."""
+    """An input file. `node` is set if the user specified it as `NODE=FILE`."""
 
     name: str
     data: bytes
@@ -27,7 +27,7 @@ class Source(Struct, frozen=True):
 
 
 class Place(Struct, frozen=True, order=True):
-    """A line of a file, from 1; 0 for the whole file."""
+    """A position in an input file. Lines start at 1, and 0 means the whole file."""
 
     file: str
     line: int = 0
@@ -37,7 +37,7 @@ class Place(Struct, frozen=True, order=True):
 
 
 class Verdict(Enum):
-    """How something of the other system fares here. The values are the headings of the preview, in its order."""
+    """How faithfully a setting was imported. The values are the preview's headings, in order."""
 
     SAME = "The same"
     DIFFERS = "Differs"
@@ -46,7 +46,7 @@ class Verdict(Enum):
 
 
 class Remark(Struct, frozen=True):
-    """A sentence for the preview. `place`: what it is about; None for the whole."""
+    """A note in the import preview. `place` is its source position, or None for a general note."""
 
     verdict: Verdict
     place: Place | None
@@ -54,7 +54,7 @@ class Remark(Struct, frozen=True):
 
 
 class NodeFile(Struct, frozen=True):
-    """A file that the objects need, on all nodes."""
+    """A file to install on all nodes for the imported objects."""
 
     path: str
     text: str
@@ -62,7 +62,7 @@ class NodeFile(Struct, frozen=True):
 
 
 class Requirement(Struct, frozen=True):
-    """What has to hold on a node: a command of the shell that only looks, and what is wrong where it fails."""
+    """A preflight check: a read-only shell command that must succeed on a node, and its error message."""
 
     node: str
     test: str
@@ -70,7 +70,7 @@ class Requirement(Struct, frozen=True):
 
 
 class Proposal(Struct, frozen=True):
-    """`lines`: objects as `crm configure load` reads them, one an item, with ids that are free."""
+    """The result of an importer. Each item of `lines` is one object in crm syntax."""
 
     lines: tuple[str, ...]
     remarks: tuple[Remark, ...] = ()
@@ -79,7 +79,7 @@ class Proposal(Struct, frozen=True):
 
 
 class NotImported(Failure):
-    """Files that can't be taken over, with each cause at its place."""
+    """The files cannot be imported. Each cause is reported with its file position."""
 
     def __init__(self, *causes: tuple[Place, str]) -> None:
         lines = tuple(dict.fromkeys(f"{place}: {_masked(text)}" for place, text in causes))
@@ -90,7 +90,7 @@ class NotImported(Failure):
 
 
 def account_of(proposal: Proposal) -> str:
-    """The files and the remarks as comments: with the objects above it, the preview is text that can be loaded."""
+    """Format a proposal's files and notes as comments, so that the whole preview remains loadable."""
     lines: list[str] = []
     for file in proposal.files:
         lines += ["", f"{file.path}, on all nodes:"]
@@ -115,12 +115,12 @@ def account_of(proposal: Proposal) -> str:
 
 
 def _masked(text: str) -> str:
-    """Words of a file as they may be shown: its commands and options may have passwords in them."""
+    """Mask any passwords in text from an imported file."""
     return masked_text(_PASSWORD.sub(r"\1******", text))
 
 
 def _places(places: Iterable[Place]) -> str:
-    """`a.conf:3, 7; b.conf:4`."""
+    """Format file positions as `a.conf:3, 7; b.conf:4`."""
     by_file = groupby(sorted(places), key=lambda place: place.file)
     found = ((file, ", ".join(str(place.line) for place in own if place.line)) for file, own in by_file)
     return "; ".join(f"{file}:{lines}" if lines else file for file, lines in found)

@@ -1,6 +1,5 @@
-"""The configuration language: one grammar for parsing, completion and error text.
+"""The crm configuration syntax, with one grammar for parsing, completion and error messages.
 
-`parse` turns a line into an object of `objects`; `translation` turns that into XML, and goes the other way. What is
-special to a kind of line is in `kinds`; `transform`, `build`, `read` and `write` have what all of them need.
-It works on text and elements alone; the grammar's tables are kept where `keep_tables_in` says.
+`parse` turns a line into a typed object, and `translation` converts between objects and XML. Code for specific object
+types is in `kinds`. The package changes no files except the cache of parser tables (see `keep_tables_in`).
 """

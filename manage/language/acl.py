@@ -1,4 +1,4 @@
-"""Permissions of access lists: the short forms of common XPaths, in both directions."""
+"""Parse ACL permissions, and convert between common XPath expressions and their shortcuts."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SHORTCUTS: dict[str, tuple[str, str]] = {
     "status": ("/cib/status", ""),
     "cib": ("/cib", ""),
 }
-"""Shortcut: the XPath it stands for (with `{}` where it takes a name), and what a further name adds."""
+"""For each shortcut, its XPath template and the suffix that an optional extra name adds."""
 
 _PREFIXES = {
     "xpath": "xpath",
@@ -36,7 +36,7 @@ _NEEDS_TYPE = "attr: needs a type: beside it, as in 'type:node attr:uname'"
 
 
 class PermissionError_(ValueError):
-    """A permission that cannot be understood; `place` is the index of the word."""
+    """An ACL permission is invalid. `place` is the index of the offending word."""
 
     def __init__(self, message: str, place: int) -> None:
         super().__init__(message)
@@ -44,13 +44,13 @@ class PermissionError_(ValueError):
 
 
 def permission_from_words(access: str, words: list[str], description: str, identifier: str) -> list[Permission]:
-    """The permissions of one `read`, `write` or `deny`. An attribute belongs to the type before it.
+    """Parse the permissions of one `read`, `write` or `deny` clause. Raises `PermissionError_`.
 
-    Raises PermissionError_.
+    An attribute applies to the preceding type.
     """
     made: list[Permission] = []
     waiting: tuple[int, str] | None = None
-    """An attribute that stands before its type, as `show` prints it."""
+    """An attribute that precedes its type, as in the output of `show`."""
     for place, word in enumerate(words):
         prefix, colon, rest = word.partition(":")
         field = _PREFIXES.get(prefix.lower()) if colon else None
@@ -105,7 +105,10 @@ def _pattern(template: str) -> str:
 
 @cache
 def _readers() -> list[tuple[str, re.Pattern[str]]]:
-    """The patterns of what the short forms stand for; few configurations have access lists, so not made beforehand."""
+    """Return the patterns that recognise each shortcut's XPath.
+
+    They are compiled lazily, since few clusters use ACLs.
+    """
     return [
         (name, re.compile(_pattern(base) + (f"(?:{_pattern(further)})?" if further else "") + "$"))
         for name, (base, further) in SHORTCUTS.items()
@@ -113,7 +116,7 @@ def _readers() -> list[tuple[str, re.Pattern[str]]]:
 
 
 def shortcut_of(xpath: str) -> str | None:
-    """The short form of an XPath, None where it has none."""
+    """Return the shortcut for an XPath, or None if there is none."""
     for name, pattern in _readers():
         if match := pattern.match(xpath):
             arguments = [group for group in match.groups() if group is not None]

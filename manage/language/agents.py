@@ -1,4 +1,4 @@
-"""The short names of agents: `IPaddr2` for `ocf:heartbeat:IPaddr2`, in both directions."""
+"""Convert between short and full agent names, such as `IPaddr2` and `ocf:heartbeat:IPaddr2`."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ DEFAULT_PROVIDER = "heartbeat"
 _OF_PACEMAKER = frozenset(
     {"HealthCPU", "HealthIOWait", "HealthSMART", "attribute", "controld", "ifspeed", "o2cb", "ping", "remote"}
 )
-"""Types that ocf:pacemaker has and ocf:heartbeat has not. A list, so that a line means the same on every node."""
+"""Agents that exist only in ocf:pacemaker. The list is fixed so that a line means the same on every node."""
 
 
 def find_agent(text: str) -> AgentSpec:
-    """The agent that `[class:[provider:]]type` names. Raises ValueError with what was expected.
+    """Parse `[class:[provider:]]type`. Raises ValueError.
 
-    A bare type is one of ocf:heartbeat, as it is shown again, or one that only ocf:pacemaker has.
+    A bare type defaults to ocf:heartbeat, unless it exists only in ocf:pacemaker.
     """
     parts = text.split(":")
     if not all(parts):
@@ -37,7 +37,7 @@ def find_agent(text: str) -> AgentSpec:
 
 
 def full_name(text: str) -> str:
-    """The agent that a name means, with class and provider. Raises ValueError with what was expected."""
+    """Expand an agent name to include its class and provider. Raises ValueError."""
     found = find_agent(text)
     return ":".join(part for part in (found.standard, found.provider, found.type) if part)
 
@@ -47,7 +47,7 @@ def _provider_of(kind: str) -> str:
 
 
 def agent_text(standard: str, provider: str, kind: str) -> str:
-    """The agent as a line spells it: class and provider are left out where they are ocf and heartbeat."""
+    """Format an agent name for a crm line, omitting the default prefix `ocf:heartbeat`."""
     if standard == "ocf":
         if provider == DEFAULT_PROVIDER == _provider_of(kind):
             return kind

@@ -1,6 +1,6 @@
-"""What runs here in the place of each of rgmanager's agents. Source: their meta-data.
+"""Map rgmanager's resource types to resource agents and parameters, based on their metadata.
 
-Where an agent is shipped, it is named: the Filesystem of resource-agents takes no `fstype=auto`.
+Built-in agents are preferred. For example, the Filesystem agent of resource-agents rejects `fstype=auto`.
 """
 
 from __future__ import annotations
@@ -23,29 +23,32 @@ from manage.language.words import quote
 _INIT_DIRECTORIES = ("/etc/init.d", "/etc/rc.d/init.d")
 _MYSQL_DATA = "/var/lib/mysql"
 _VOLUME = re.compile(r"/dev/(mapper/[^/-]+-|(?!(mapper|mpath|md|cciss)/)[^/]+/)[^/]+")
-"""The two names of a logical volume."""
+"""Matches both forms of a logical volume's device path."""
 _UUID = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 
 
 class Counterpart(Struct):
-    """An agent with its parameters. `claim`: the thing that it starts, in words; no two services may have the same."""
+    """The agent and parameters that replace an rgmanager resource.
+
+    `claim` describes the managed object, such as an address, and is used to detect conflicts between services.
+    """
 
     agent: str
     parameters: dict[str, str]
     claim: str
     is_per_node: bool = False
-    """Each node has such a thing of its own."""
+    """Whether each node has its own independent instance of the managed object."""
     is_shared: bool = False
-    """All nodes may have it at once."""
+    """Whether the resource can be active on all nodes at once."""
     stays: bool = False
-    """rgmanager left it in place when its service went."""
+    """Whether rgmanager left the resource active after its service stopped."""
     holds_data: bool = False
-    """Two nodes that have it at once destroy something."""
+    """Whether running the resource on two nodes at once can corrupt data."""
     is_unfinished: bool = False
-    """It must not start before somebody has looked at it."""
+    """Whether the resource must stay stopped until an administrator has reviewed it."""
     interval_s: int = 30
     timeout_s: int = 120
-    """Of start and stop. Generous, since rgmanager waited for ever."""
+    """The start and stop timeout. It is generous because rgmanager had no timeout by default."""
     more_operations: list[str] = field(default_factory=list)
 
 
@@ -139,7 +142,7 @@ def _script(resource: Resource, _service: Sequence[Resource], builder: ProposalB
     if str(path.parent) in _INIT_DIRECTORIES and re.fullmatch(r"\w[\w.@-]*", path.name, re.ASCII):
         agent = f"service:{path.name}"
     else:
-        # With its whole path as its name it is not taken for a package's script.
+        # Derive the name from the full path, to avoid a conflict with a package's init script.
         name = re.sub(r"[^A-Za-z0-9_.]+", "-", str(path)).strip("-.") or "script"
         builder.note(
             Verdict.TO_DO, resource.tag.place, f"first, on every node: ln -s {quote(str(path))} /etc/init.d/{name}"
@@ -276,4 +279,4 @@ COUNTERPARTS: dict[str, Callable[[Resource, Sequence[Resource], ProposalBuilder]
     "drbd": _drbd,
     "vm": _guest,
 }
-"""By element. Each gets the resource and all of its service, and raises NotImported."""
+"""The converter for each element type. It receives the resource and its whole service, and may raise NotImported."""

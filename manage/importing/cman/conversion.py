@@ -1,4 +1,4 @@
-"""The elements of a cluster.conf, and what has been made of them so far."""
+"""Read cluster.conf elements, tracking which elements and attributes have been converted."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _WORDS_OF_LINES = ("meta", "params", "op", "rule", "utilization", "attributes", 
 
 
 class Tag:
-    """An element that remembers what was read of it. An empty attribute is an absent one: luci writes many."""
+    """A cluster.conf element that records which attributes were read. Empty attributes, common in luci, are ignored."""
 
     def __init__(self, element: Element, file: str) -> None:
         self.name = tag_of(element)
@@ -26,21 +26,21 @@ class Tag:
         self.children = [Tag(child, file) for child in children(element)]
         self.is_used = False
         self.is_named = False
-        """Of a definition: another element refers to it."""
+        """Whether another element refers to this definition."""
         self._read: set[str] = set()
 
     def refusal(self, text: str) -> NotImported:
-        """What to raise about this element."""
+        """Return an import error that includes this element's name and line."""
         return NotImported((self.place, f"<{self.name}>: {text}"))
 
     def below(self, *path: str) -> list[Tag]:
-        """The elements at the end of a path. Those on the way to them count as used."""
+        """Return the descendants at a path of tag names, marking the intermediate elements as used."""
         self.is_used = True
         found = [child for child in self.children if child.name == path[0]]
         return [tag for child in found for tag in child.below(*path[1:])] if path[1:] else found
 
     def text(self, name: str, default: str = "") -> str:
-        """An attribute, which counts as taken over from now on."""
+        """Return an attribute's value and mark it as converted."""
         self.is_used = True
         self._read.add(name)
         value = self.values.get(name, default)
@@ -49,45 +49,45 @@ class Tag:
         return value
 
     def needed(self, name: str) -> str:
-        """One that has to be there."""
+        """Return a required attribute. Raises NotImported if it is missing."""
         if name not in self.values:
             raise self.refusal(f"expected the attribute {name}")
         return self.text(name).strip()
 
     def choice(self, name: str, words: tuple[str, ...], default: str) -> str:
-        """One of these words, in small letters."""
+        """Return an attribute in lower case. Raises NotImported unless it is one of `words`."""
         value = self.text(name, default).strip().lower()
         if value not in words:
             raise self.refusal(f'{name}="{value}": expected one of {", ".join(words)}')
         return value
 
     def flag(self, name: str, default: bool = False) -> bool:
-        """Yes or no."""
+        """Return a boolean attribute."""
         return self.choice(name, (*_NO, *_YES), str(int(default))) in _YES
 
     def number(self, name: str) -> int:
-        """A whole number; 0 where there is none."""
+        """Return an integer attribute, or 0 if it is missing."""
         value = self.text(name, "0").strip()
         if not re.fullmatch(r"-?[0-9]{1,9}", value):
             raise self.refusal(f'{name}="{value}": expected a whole number')
         return int(value)
 
     def seconds(self, name: str) -> int:
-        """A time as rgmanager writes it (90, 5m, 1h30m); 0 where there is none."""
+        """Return a duration attribute (90, 5m, 1h30m) in seconds, or 0 if it is missing."""
         value = self.text(name, "0").strip().lower()
         if _SPAN.sub("", value):
             raise self.refusal(f'{name}="{value}": expected seconds, or a time such as 5m or 1h30m')
         return sum(int(count) * _SECONDS[unit] for count, unit in _SPAN.findall(value))
 
     def settle(self, *names: str) -> None:
-        """These attributes need no word; without names, nothing in this element does."""
+        """Mark the named attributes, or by default the whole element, as handled so that they are not reported."""
         self.is_used = True
         self._read.update(names or self.values)
         for child in () if names else self.children:
             child.settle()
 
     def left_out(self) -> Iterator[Remark]:
-        """What nobody has read. Never with its value, which may be a password."""
+        """Yield a note for each unread element or attribute. Values are omitted because they may be passwords."""
         if not self.is_used:
             if self.values or self.children:
                 named = f' name="{self.values["name"]}"' if "name" in self.values else ""
@@ -113,7 +113,7 @@ def _to_id(name: str) -> str:
 
 
 def by_name(tags: Iterable[Tag]) -> dict[str, Tag]:
-    """Elements by their `name` in small letters. Raises NotImported where one is there twice."""
+    """Index elements by their lower-case `name`. Raises NotImported for a duplicate."""
     found: dict[str, Tag] = {}
     for tag in tags:
         name = tag.needed("name")
@@ -123,7 +123,7 @@ def by_name(tags: Iterable[Tag]) -> dict[str, Tag]:
 
 
 def tell_of_unused(definitions: Iterable[Tag], builder: ProposalBuilder) -> None:
-    """Name those to which nothing refers."""
+    """Add a preview note for each definition that is never referenced."""
     for tag in definitions:
         if not tag.is_named:
             tag.settle()
@@ -131,6 +131,6 @@ def tell_of_unused(definitions: Iterable[Tag], builder: ProposalBuilder) -> None
 
 
 def pairs(keyword: str, values: Mapping[str, str]) -> str:
-    """A part of a line, with its blank in front; nothing where no name has a value."""
+    """Format ` keyword name="value" ...` for a crm line, or return an empty string if all values are empty."""
     words = format_pairs({name: value for name, value in values.items() if value}, always_quoted)
     return f" {keyword} {words}" if words else ""

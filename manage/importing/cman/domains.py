@@ -1,4 +1,4 @@
-"""A failover domain as location constraints. Source: rgmanager(8), "Failover domains"."""
+"""Convert failover domains to location scores. Source: rgmanager(8), "Failover domains"."""
 
 from __future__ import annotations
 
@@ -9,26 +9,29 @@ from manage.importing.cman.conversion import Tag, by_name
 from manage.importing.proposal import Verdict
 
 STICKINESS = 100
-"""Of each resource: rgmanager moves a service that runs only for its domain's sake."""
+"""The stickiness of each resource. rgmanager moves a healthy service only to satisfy its failover domain."""
 _PULL = 10_000
-"""What moves a service that runs, unless it has a hundred resources."""
+"""A score that outweighs the stickiness of a service with fewer than a hundred resources."""
 _LAST_PRIORITY = 100
 
 
 class Domain(Struct, frozen=True):
-    """`ranks`: by node, 0 for those that come last."""
+    """An rgmanager failover domain. `ranks` maps each node to its preference, with 0 as the lowest."""
 
     ranks: dict[str, int]
     is_restricted: bool = False
     fails_back: bool = True
 
     def takes_back(self, node_count: int) -> bool:
-        """Whether some node draws the service away from another on which it may run."""
+        """Return whether a running service can fail back to a more preferred node."""
         is_ranked = self.fails_back and any(self.ranks.values())
         return is_ranked or (not self.is_restricted and 0 < len(self.ranks) < node_count)
 
     def scores(self, resource_count: int) -> dict[str, int]:
-        """Without failback the ranks differ by less than a service sticks; being in the domain always counts more."""
+        """Return the location score of each node.
+
+        Membership of the domain always outweighs stickiness. A higher rank does so only with failback.
+        """
         pull = max(_PULL, STICKINESS * (resource_count + 1))
         if self.is_restricted and not any(self.ranks.values()):
             return {}
@@ -36,16 +39,16 @@ class Domain(Struct, frozen=True):
 
 
 class Domains:
-    """Those of a file."""
+    """The failover domains that a cluster.conf defines."""
 
     def __init__(self, manager: Tag, nodes: dict[str, str], builder: ProposalBuilder) -> None:
         self.tags = by_name(manager.below("failoverdomains", "failoverdomain"))
         self._nodes, self._builder = nodes, builder
-        # Its two ways of deciding disagree on a node without priority: first of all, or last.
+        # A node without a priority ranks last with central_processing, and first otherwise.
         self._no_priority = _LAST_PRIORITY + 1 if manager.flag("central_processing") else 0
 
     def of(self, service: Tag) -> Domain:
-        """That of a service; an empty one where it has none. Raises NotImported."""
+        """Return a service's failover domain, or an empty domain if it has none. Raises NotImported."""
         name = service.text("domain").strip()
         if (tag := self.tags.get(name.lower())) is None:
             if name:

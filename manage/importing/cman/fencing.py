@@ -1,4 +1,4 @@
-"""Fence devices as stonith resources, and each node's methods as its levels.
+"""Convert cman fence devices to stonith resources, and fence methods to fencing levels.
 
 Source: fenced(8), and fence_node(8) for unfencing.
 """
@@ -23,21 +23,21 @@ _BY_HAND = ("fence_manual", "fence_ack_manual")
 _BY_DISK = ("fence_sbd", "external/sbd")
 _KDUMP_WAIT_S = 60
 _WAITS_S = {"login_timeout": 5, "power_wait": 0, "power_timeout": 20}
-"""With what most agents take where nothing is said."""
+"""The wait parameters of fence agents, with their usual defaults."""
 _RESERVE_DISKS = ("fence_scsi", "fence_mpath")
 _PLUG_NAMES = ("uuid", "port", "plug", "modulename", "module_name", "blade", "fm", "vmname")
-"""What agents have called the outlet or guest; the first counts. Today's know one name, and take a UUID by it too."""
+"""Historical parameter names for the outlet or guest, by precedence. Current agents use one, also for UUIDs."""
 _OWN_PLUG_NAMES = {"fence_xvm": "domain", "fence_virt": "domain", "fence_lpar": "partition"}
 _RENAMED = {"hostname": "ipaddr", "udpport": "ipport", "timeout": "ipmitool_timeout"}
-"""For an agent that knows only the new name: one of a site's own may well take the old."""
+"""Renamed parameters. They are converted only if the agent lacks the old name, which custom agents may use."""
 _ON_WHEN_GIVEN = ("secure", "ssl", "ssl_secure", "ssl_insecure", "notls", "inet4_only", "inet6_only", "missing_as_off")
-"""cman's agents skipped such a switch with the value 0; today's only look whether it is there."""
+"""Flags that current agents enable whenever they are present. In cman's agents, the value 0 disabled them."""
 _ALWAYS_TLS = ("fence_ilo", "fence_ilo2")
 _ACTIONS = {"reboot": "reboot", "off": "off", "disable": "off", "on": "on", "enable": "on"}
 
 
 class _Use(Struct):
-    """A `device` of a method: what is done to one node."""
+    """A `<device>` entry in a fence method: one action of one device on one node."""
 
     tag: Tag
     name: str
@@ -47,11 +47,11 @@ class _Use(Struct):
     action: str
     delay_s: int
     longest_s: int
-    """What its agent may take to log in, and to switch off and on."""
+    """The longest time that the agent may need to log in, power off and power on."""
 
 
 class _Device(Struct):
-    """A resource, for all nodes whose uses differ in their plugs alone."""
+    """A stonith resource, shared by all nodes whose device entries differ only in the plug."""
 
     name: str
     agent: str
@@ -62,10 +62,10 @@ class _Device(Struct):
 
 
 def convert_fencing(cluster: Tag, nodes: dict[str, str], copy: WorkingCopy, builder: ProposalBuilder) -> bool:
-    """Returns whether fencing is on afterwards. Raises NotImported."""
+    """Convert the fencing configuration, and return whether fencing will be enabled. Raises NotImported."""
     options = cluster_options(copy.document)
     is_on = options.stonith_enabled
-    # It stands for a quorum disk, which came behind the file's devices. Levels that somebody has made stay.
+    # SBD replaces the quorum disk as the last level, after the imported devices, unless a topology already exists.
     sbd = sbd_devices(copy) if cluster.below("quorumd") and not fencing_topology(copy.document) else []
     for tag in cluster.below("fence_daemon"):
         _tell_of_daemon(tag, builder)
@@ -105,13 +105,14 @@ def convert_fencing(cluster: Tag, nodes: dict[str, str], copy: WorkingCopy, buil
 
 
 def sbd_devices(copy: WorkingCopy) -> list[str]:
-    """Those that the cluster has."""
+    """Return the IDs of the cluster's existing SBD fence devices."""
     return [device.id for device in fencing_devices(copy.document) if device.type in _BY_DISK]
 
 
 def _tell_of_daemon(tag: Tag, builder: ProposalBuilder) -> None:
     if tag.number("post_fail_delay"):
-        # As a delay of all devices it would take the place of the head start that ends a duel of two nodes.
+        # Not converted to a delay on all devices, which would replace the fencing delay that decides a two-node fence
+        # race.
         builder.note(
             Verdict.DIFFERS, tag.place, "a lost node is fenced at once; fence_kdump as first level waits for its dump"
         )
@@ -122,7 +123,10 @@ def _tell_of_daemon(tag: Tag, builder: ProposalBuilder) -> None:
 
 
 def _method(method: Tag, known: dict[str, Tag], builder: ProposalBuilder) -> list[_Use]:
-    """Its devices, each once: a level switches all off and then all on by itself. None where a person was asked."""
+    """Return the device entries of a fence method, or none if the method is manual.
+
+    An off/on pair becomes one reboot, because a fencing level switches all its devices off before switching any on.
+    """
     method.settle("name")
     uses = [_use(tag, known) for tag in method.below("device")]
     if any(use.agent in _BY_HAND for use in uses):
@@ -158,7 +162,7 @@ def _use(tag: Tag, known: dict[str, Tag]) -> _Use:
     word = "action" if "action" in given else "option"
     action = _ACTIONS[given.get(word, tag).choice(word, tuple(_ACTIONS), "reboot")]
     plug_name = next((name for name in (*_PLUG_NAMES, _OWN_PLUG_NAMES.get(agent)) if name and name in values), "")
-    # The cluster tells each agent the node's name itself.
+    # The cluster passes the node name to each agent itself.
     taken = ("agent", "action", "option", "delay", "nodename", plug_name, *_PLUG_NAMES)
     off = [name for name in _ON_WHEN_GIVEN if name in given and not given[name].flag(name)]
     parameters = {name: value for name, value in values.items() if name not in (*taken, *off)}
@@ -172,7 +176,7 @@ def _use(tag: Tag, known: dict[str, Tag]) -> _Use:
 
 
 def _unfencing(node: Tag, fencing: set[str]) -> set[str]:
-    """Which of the devices that fence a node also give it back what they took."""
+    """Return the names of the node's fence devices that are also used for unfencing."""
     named = {name.lower(): name for name in fencing}
     mirrors = [tag for tag in node.below("unfence", "device") if tag.values.get("name", "").lower() in named]
     for tag in mirrors:
@@ -181,7 +185,7 @@ def _unfencing(node: Tag, fencing: set[str]) -> set[str]:
 
 
 def _bring_up_to_date(use: _Use, builder: ProposalBuilder) -> None:
-    """An agent ignores a parameter that it no longer knows."""
+    """Rename obsolete parameters, which current agents would ignore, and warn about certificate checks."""
     parameters = use.parameters
     if former := [name for name in _RENAMED if name in parameters]:
         known = _parameter_names(use.agent)
@@ -216,7 +220,7 @@ def _tell_of_other_name(use: _Use, node: str, builder: ProposalBuilder) -> None:
 
 
 def _complete_reservation(use: _Use, node_number: int, builder: ProposalBuilder) -> None:
-    """fence_scsi asked cman for a node's key, and clvmd for the disks."""
+    """Supply the fence_scsi key that cman provided, and ask the user for the disk list that clvmd provided."""
     use.parameters.setdefault("key", f"{node_number:x}")
     if "devices" not in use.parameters:
         text = "fence_scsi took the disks of all clustered volume groups: name them in its parameter devices"
@@ -224,13 +228,13 @@ def _complete_reservation(use: _Use, node_number: int, builder: ProposalBuilder)
 
 
 def _device(use: _Use, node: str, unfences: bool, devices: dict[object, list[_Device]]) -> _Device:
-    """The resource for a use: one that is there, or a new one."""
+    """Return the stonith resource for a device entry, reusing a compatible one if possible."""
     unfences = unfences or use.agent in _RESERVE_DISKS
     parameters, plug = dict(use.parameters), use.plug
-    if re.search(r"[\s;]", plug):  # which separate the items of pcmk_host_map
+    if re.search(r"[\s;]", plug):  # These characters are separators in pcmk_host_map.
         parameters |= {"port": plug, "pcmk_host_argument": "none"}
         plug = ""
-    # A reboot would give the victim its disks back at once.
+    # A reboot would immediately restore the fenced node's access to the disks.
     parameters["pcmk_reboot_action"] = "off" if use.action == "off" or unfences else ""
     parameters["pcmk_delay_base"] = f"{use.delay_s}s" if use.delay_s else ""
     alike = devices.setdefault((use.name, unfences, bool(plug), *sorted(parameters.items())), [])

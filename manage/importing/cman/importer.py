@@ -1,4 +1,4 @@
-"""A cluster.conf becomes a proposal."""
+"""The entry point for importing a cman cluster.conf."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ _MOST_BYTES = 1024 * 1024
 
 
 def recognises(data: bytes) -> bool:
-    """Whether it is XML with a `cluster`, in UTF-16 too."""
+    """Return whether the data is XML with a `<cluster>` element, in UTF-8 or UTF-16."""
     return is_xml(data) and re.search(rb"<cluster[\s/>]", data.replace(b"\0", b"")) is not None
 
 
 def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
-    """Raises NotImported."""
+    """Convert a cluster.conf to an import proposal. Raises NotImported."""
     cluster = _read(sources)
     members = copy.member_names()
     nodes = node_names(cluster, members)
@@ -57,7 +57,7 @@ def _read(sources: Sequence[Source]) -> Tag:
         cluster = Tag(parse(first.data, first.name, _MOST_BYTES), first.name)
     except ParseError as error:
         problem = error.problem.replace("CIB", "cluster.conf")
-        if "entity" in problem.lower():  # libxml2 would quote what follows, mostly the rest of a password
+        if "entity" in problem.lower():  # libxml2 would quote the following text, which is often part of a password.
             problem = "an '&' has to be written as '&amp;'"
         raise NotImported((Place(first.name, error.line), problem)) from None
     if cluster.name != "cluster":

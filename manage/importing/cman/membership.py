@@ -1,4 +1,4 @@
-"""Which nodes a cluster.conf means, and what stands here for its votes and its links."""
+"""Match the nodes in a cluster.conf to cluster nodes, and report on its quorum and network settings."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from manage.importing.proposal import NotImported, Verdict
 
 
 def node_names(cluster: Tag, members: Sequence[str]) -> dict[str, str]:
-    """What each node of the file, by its name in small letters, is called here. Raises NotImported.
+    """Map each lower-case node name in the file to its name in this cluster. Raises NotImported.
 
-    Nodes that have not come over yet are taken as long as each that has is one of the file.
+    Nodes that have not been migrated yet are accepted if every current member appears in the file.
     """
     tags = by_name(cluster.below("clusternodes", "clusternode"))
     for name, tag in tags.items():
@@ -35,7 +35,7 @@ def _short(name: str) -> str:
 
 
 def tell_of_membership(cluster: Tag, nodes: dict[str, str], members: Sequence[str], builder: ProposalBuilder) -> None:
-    """None of this is in the CIB, so it is said."""
+    """Add preview notes for the membership settings, which have no equivalent in the CIB."""
     cluster.settle("name", "alias", "config_version")
     for tag in cluster.below("clusternodes", "clusternode"):
         here = nodes[tag.needed("name").lower()]

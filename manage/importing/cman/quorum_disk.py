@@ -1,7 +1,8 @@
-"""What stands here for a quorum disk. Source: qdisk(5).
+"""Convert a cman quorum disk. Source: qdisk(5).
 
-It did three things. Its heuristics become checks with a rule. Its resets are sbd's, and its vote an arbiter's: neither
-is set up here, since sbd overwrites the disk, which the old cluster may still need, and an arbiter takes a machine.
+Its heuristics become health checks with a location rule. SBD can replace its node resets, and an arbiter its vote. The
+importer only describes those two steps, because SBD overwrites a disk that the old cluster may still need, and an
+arbiter requires another machine.
 """
 
 from __future__ import annotations
@@ -19,17 +20,17 @@ from manage.language.words import quote
 
 _TWO_NODES = 2
 _HEURISTICS_MAX = 10
-"""As many as qdiskd takes."""
+"""The maximum that qdiskd accepts."""
 _PING_OPTIONS_WITH_VALUE = ("-c", "-t", "-w", "-W", "-I", "-i", "-s")
 _CYCLES, _HEURISTIC_INTERVAL_S = 10, 2
-"""The disk's `tko` and a heuristic's `interval`, where the file has none."""
+"""The defaults for the quorum disk's `tko` and a heuristic's `interval`."""
 _RESTART = "'systemctl restart heartbeat' on one node after the other"
 
 
 def convert_quorum_disk(
     tag: Tag, node_count: int, services: Sequence[str], has_sbd: bool, builder: ProposalBuilder
 ) -> None:
-    """`services`: their ids. Raises NotImported."""
+    """Convert a `<quorumd>` element. `services` lists the IDs of the imported services. Raises NotImported."""
     heuristics = tag.below("heuristic")
     if node_count <= _TWO_NODES:
         text = (
@@ -82,7 +83,7 @@ def _convert_heuristics(tag: Tag, heuristics: list[Tag], services: Sequence[str]
         for names in combinations(scores, count)
         if (lost := sum(scores[name] for name in names)) > spare >= lost - min(scores[name] for name in names)
     ]
-    # One that has not answered yet counts as failed.
+    # A heuristic without a result yet is treated as failed.
     rules = " ".join("rule -inf: " + " and ".join(f"{name} ne 1" for name in names) for names in fatal)
     subject = services[0] if len(services) == 1 else f"{{ {' '.join(services)} }}"
     builder.lines.append(f"location {builder.new_id('where-heuristics-pass')} {subject} {rules}")
@@ -91,7 +92,10 @@ def _convert_heuristics(tag: Tag, heuristics: list[Tag], services: Sequence[str]
 
 
 def _check(heuristic: Tag, patience_s: int, builder: ProposalBuilder) -> str:
-    """Add its clone; returns the attribute that it keeps. One without `tko` may fail for `patience_s`."""
+    """Add a clone that runs a heuristic, and return the node attribute that it sets.
+
+    A heuristic without `tko` may fail for `patience_s` seconds before the attribute changes.
+    """
     program, name = heuristic.needed("program"), builder.new_id("heuristic")
     interval_s = heuristic.seconds("interval") or _HEURISTIC_INTERVAL_S
     failures = max(heuristic.number("tko") or patience_s // interval_s, 1)
@@ -112,7 +116,7 @@ def _check(heuristic: Tag, patience_s: int, builder: ProposalBuilder) -> str:
 
 
 def _pinged(program: str) -> str:
-    """Whom a command pings; nothing if it does anything else."""
+    """Return the host that a command pings, or an empty string if it is not a simple ping."""
     try:
         name, *words = shlex.split(program)
     except ValueError:

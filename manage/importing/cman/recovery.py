@@ -1,4 +1,4 @@
-"""How a resource is watched, and what follows its failure. Source: rgmanager(8), "Recovery policies"."""
+"""Convert rgmanager's recovery policies and status checks. Source: rgmanager(8), "Recovery policies"."""
 
 from __future__ import annotations
 
@@ -12,19 +12,21 @@ from manage.importing.proposal import Verdict
 _POLICIES = ("restart", "relocate", "disable", "restart-disable")
 _MONITOR_TIMEOUT_S = 90
 _BAN_S, _BAN_WITH_FAILBACK_S = 60, 600
-"""How long a node is avoided after `relocate`. rgmanager kept none away, so the ban has to end; but where the domain
-takes the service back, each end of it costs an interruption."""
+"""How long a service avoids a node after `relocate`.
+
+rgmanager banned no node, so the ban must expire. It lasts longer with failback, where each expiry moves the service.
+"""
 
 
 class Recovery(Struct, frozen=True):
-    """Meta attributes of a group; `stops_after`: the operation whose failure ends it for good."""
+    """A converted recovery policy: the group's meta attributes, and the operation that gets `on-fail=stop`."""
 
     meta: dict[str, str] = field(default_factory=dict)
     stops_after: str = ""
 
 
 def recovery_of(head: Resource, service: Resource, fails_back: bool, builder: ProposalBuilder) -> Recovery:
-    """That of a service, or of a subtree of it. Raises NotImported."""
+    """Convert the recovery policy of a service or one of its subtrees. Raises NotImported."""
     tag = service.tag
     policy = tag.choice("recovery", _POLICIES, "restart")
     if head is not service:
@@ -84,7 +86,7 @@ def _limit(restarts: int, expiry_s: int) -> dict[str, str]:
 def operations_of(
     resource: Resource, found: Counterpart, recovery: Recovery, builder: ProposalBuilder, role: str
 ) -> str:
-    """The `op` parts of a primitive's line. `role` is added to its monitor."""
+    """Return the `op` clauses of a primitive. `role` is appended to the monitor."""
     timeouts = {"start": found.timeout_s, "stop": found.timeout_s, "monitor": _MONITOR_TIMEOUT_S}
     interval_s = found.interval_s
     is_enforced = resource.use.flag("__enforce_timeouts")
@@ -94,7 +96,7 @@ def operations_of(
             action.settle("name", "depth")
             if name == "monitor" and "interval" in action.values:
                 interval_s = action.seconds("interval")
-            # A short time that nobody enforced was never put to the test.
+            # Ignore a short timeout that rgmanager did not enforce, because it is untested.
             if (given_s := action.seconds("timeout")) and (is_enforced or given_s > timeouts[name]):
                 timeouts[name] = given_s
     if not is_enforced:

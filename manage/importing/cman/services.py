@@ -1,4 +1,4 @@
-"""Services and guests: each a group in the order of its start, with one more for each independent subtree."""
+"""Convert rgmanager services and virtual machines to groups, with an extra group per independent subtree."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from manage.importing.cman.trees import Resource, definitions_in, in_start_order
 from manage.importing.proposal import Verdict
 
 _MOST_EXCLUSIONS = 10_000
-"""An exclusive service needs a constraint with each other one."""
+"""The limit on anti-colocations. Each exclusive service needs one for every other service."""
 
 
 @dataclass(eq=False)
@@ -36,7 +36,7 @@ class _Service:
     members: list[_Member] = field(default_factory=list)
     is_unfinished: bool = False
     has_twin: bool = False
-    """A service on other nodes has the same script, server or mount, which a probe there would take for this one's."""
+    """Whether a service on other nodes uses the same script, server or mount, which would mislead probes there."""
 
     @property
     def is_stopped(self) -> bool:
@@ -46,7 +46,7 @@ class _Service:
 def convert_services(
     manager: Tag, nodes: dict[str, str], is_fenced: bool, copy: WorkingCopy, builder: ProposalBuilder
 ) -> list[str]:
-    """`manager` is `<rm>`. Returns the ids of its services. Raises NotImported."""
+    """Convert the services in the `<rm>` element and return their IDs. Raises NotImported."""
     definitions, domains = definitions_in(manager), Domains(manager, nodes, builder)
     trees = [list(in_start_order(tag, definitions)) for tag in manager.children if tag.name in ("service", "vm")]
     services: dict[str, _Service] = {}
@@ -73,11 +73,12 @@ def convert_services(
 
 
 def _hold_back(services: list[_Service], is_fenced: bool, builder: ProposalBuilder) -> None:
-    """Keep stopped what could be started twice."""
+    """Keep services stopped that could corrupt data without fencing, or that used the drbd init script."""
     has_drbd = any(member.resource.tag.name == "drbd" for service in services for member in service.members)
     for service in services:
         for member in [each for each in service.members if has_drbd and each.counterpart.agent == "service:drbd"]:
-            # Held as stopped it would be probed, found running and stopped, and every DRBD device with it.
+            # Drop the script. As a stopped resource it would be found running and be stopped, along with every DRBD
+            # device.
             service.members.remove(member)
             member.resource.tag.settle("name")
             text = "the script drbd is left out, since the cluster brings DRBD up: add the devices that no <drbd> names"
@@ -104,7 +105,7 @@ def _find_members(service: _Service, tree: list[Resource], builder: ProposalBuil
             if (whole := (found.agent, *found.parameters.values())) not in seen:
                 service.members.append(_Member(resource, found))
             seen.add(whole)
-        elif kind == "nfsexport":  # it only hands its directory down
+        elif kind == "nfsexport":  # It only passes its directory on to its children.
             resource.tag.settle("name")
         elif resource.parent is not None:
             resource.tag.settle("ref", *resource.tag.values)
@@ -118,7 +119,7 @@ def _are_apart(one: _Service, two: _Service) -> bool:
 
 
 def _holders(services: list[_Service]) -> dict[str, list[tuple[_Service, _Member]]]:
-    """By claim. Raises NotImported for anything but a shared mount that two services would start and stop."""
+    """Return the services that use each managed object. Raises NotImported if two of them would conflict."""
     holders: dict[str, list[tuple[_Service, _Member]]] = {}
     for service in services:
         for member in {member.counterpart.claim: member for member in service.members}.values():
@@ -135,7 +136,7 @@ def _holders(services: list[_Service]) -> dict[str, list[tuple[_Service, _Member
 
 
 def _needs(mount: _Member, service: _Service) -> Iterator[_Member]:
-    """What starts before a mount and may bring its device or its directory."""
+    """Yield the earlier members of a service that may provide a mount's device or mount point."""
     above = [str(each) for each in PurePosixPath(mount.counterpart.parameters["directory"]).parents]
     for each in service.members[: service.members.index(mount)]:
         kind = each.resource.tag.name
@@ -148,7 +149,10 @@ def _needs(mount: _Member, service: _Service) -> Iterator[_Member]:
 
 
 def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], builder: ProposalBuilder) -> set[str]:
-    """Their claims. A clone starts before its services, so one that needs a part of them stays inside where it can."""
+    """Return the claims of the mounts that become clones.
+
+    A clone starts before its services, so a mount that depends on a service member stays in the group if possible.
+    """
     mounts = [its[0][1] for its in holders.values() if its[0][1].counterpart.is_shared]
     cloned: set[str] = set()
     for mount in sorted(mounts, key=lambda each: each.counterpart.parameters["directory"]):
@@ -181,7 +185,7 @@ def _tell_of_overtaken(drbd: _Member, service: _Service, builder: ProposalBuilde
 
 
 class _Clones:
-    """What runs on several nodes beside the services: the lock manager, mounts that they share or that stay, DRBD."""
+    """Creates the clones that services depend on: DLM, DRBD, and shared or permanent mounts."""
 
     def __init__(self, services: list[_Service], copy: WorkingCopy, builder: ProposalBuilder) -> None:
         self._holders, self._builder = _holders(services), builder
@@ -194,7 +198,7 @@ class _Clones:
                 self._locks = next((each.get("id", "") for each in element.iterancestors("clone")), "")
 
     def take(self, member: _Member, service: _Service) -> bool:
-        """Tie a service to what a member needs on several nodes; returns whether that is the member itself."""
+        """Make a service depend on the clones that a member needs. Return whether the member itself became a clone."""
         found, kind = member.counterpart, member.resource.tag.name
         if kind == "drbd":
             _tell_of_overtaken(member, service, self._builder)
@@ -273,7 +277,7 @@ def _write(service: _Service, clones: _Clones, node_count: int, builder: Proposa
     root = service.root
     members = [member for member in service.members if not clones.take(member, service)]
     if not any(member.resource.head is root for member in members):
-        # Something has to bear the service's name and place.
+        # The service's main group needs at least one member to carry its name and location.
         members.insert(0, _Member(root, Counterpart("ocf:pacekeeper:Dummy", {}, "", timeout_s=20)))
     is_guest = root.tag.name == "vm" and len(members) == 1
     units: dict[Resource, list[_Member]] = {root: []}
@@ -307,7 +311,10 @@ def _keep_on(resource: str, nodes: list[str], options: str, builder: ProposalBui
 
 
 def _order_subtrees(members: list[_Member], builder: ProposalBuilder) -> None:
-    """All start in one row. A subtree restarts with what is before it and around it; nothing with a subtree."""
+    """Add order constraints that preserve the start order across subtrees.
+
+    A subtree restarts with the earlier members of its parent. Its own restart does not affect resources outside it.
+    """
     latest: dict[Resource, _Member] = {}
     for before, member in pairwise(members):
         latest[before.resource.head] = before

@@ -13,50 +13,50 @@ _STARTS_FIRST = {
     "clusterfs": ("fs", "clusterfs", "nfsexport"),
     "nfsserver": ("nfsclient", "ip"),
 }
-"""By the type of the parent. Other children follow as they stand. Source: `<special>` in the agents' meta-data."""
+"""The start order of child types for each parent type, from the agents' metadata. Others follow in file order."""
 _SUBTREES = {"0": "", "no": "", "1": "independent", "yes": "independent", "2": "non-critical"}
 
 Definitions = dict[tuple[str, str], Tag]
-"""The elements of `<resources>`, by type and by what a `ref` says."""
+"""The elements of `<resources>`, by type and reference name."""
 
 
 @dataclass(eq=False)
 class Resource:
-    """A place in a tree: `use` stands there, and `tag` has the parameters. They differ where there is a `ref`."""
+    """A node in a service's resource tree. `use` is its element; `tag` is the definition, which differs for a `ref`."""
 
     use: Tag
     tag: Tag
     parent: Resource | None
     subtree: str = ""
-    """`independent` or `non-critical` where one begins here."""
+    """`independent` or `non-critical` if this resource is the root of such a subtree."""
 
     @property
     def name(self) -> str:
-        """As a `ref` would say it."""
+        """The name by which a `ref` attribute refers to the resource."""
         return self.tag.needed(_key_of(self.tag))
 
     @property
     def head(self) -> Resource:
-        """With what it is recovered: the beginning of its subtree, or the service."""
+        """The root of the resource's recovery unit: its independent or non-critical subtree, or else the service."""
         return self if self.subtree or self.parent is None else self.parent.head
 
     @property
     def service(self) -> Resource:
-        """The root of its tree."""
+        """The service at the root of the resource's tree."""
         return self.parent.service if self.parent else self
 
     def is_below(self, kind: str) -> bool:
-        """Whether an element of this type is around it."""
+        """Return whether the resource has an ancestor of the given type."""
         return self.parent is not None and (self.parent.tag.name == kind or self.parent.is_below(kind))
 
     def inherited(self, *names: str) -> str:
-        """The first of these attributes, its own or of the nearest one above it."""
+        """Return the first of the named attributes that is set on the resource or its nearest ancestor."""
         own = next((self.tag.text(name) for name in names if name in self.tag.values), "")
         return own or (self.parent.inherited(*names) if self.parent else "")
 
 
 def definitions_in(manager: Tag) -> Definitions:
-    """Raises NotImported."""
+    """Index the shared definitions in `<resources>`. Raises NotImported for duplicates."""
     found: Definitions = {}
     for section in manager.below("resources"):
         section.is_used = True
@@ -72,7 +72,7 @@ def _key_of(tag: Tag) -> str:
 
 
 def in_start_order(use: Tag, definitions: Definitions, parent: Resource | None = None) -> Iterator[Resource]:
-    """An element, then all below it. Raises NotImported."""
+    """Yield a resource and then its descendants, in rgmanager's start order. Raises NotImported."""
     tag = use
     if reference := use.text("ref").strip():
         if (use.name, reference) not in definitions:

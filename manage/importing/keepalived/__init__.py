@@ -1,14 +1,5 @@
-"""keepalived.conf becomes a configuration. Source: keepalived.conf(5) of 2.2, and what that version does.
+"""The importer for keepalived.conf, based on keepalived.conf(5) and the behaviour of keepalived 2.2.
 
-- `lines`: a file as one machine reads it: includes, conditions, parameters, sequences
-- `statements`: its lines as a tree
-- `network`: addresses, routes and rules
-- `keywords`: what is said of the words that become nothing
-- `settings`: what one machine's statements mean
-- `machines`: which file is whose
-- `services`: the instances of all machines that move together
-- `objects`: lines of crm, with what differs between the nodes as rules
-- `scripts`: what is asked of people's own
-- `resources`, `placement`, `notify`, `virtual_servers`: the objects and files of the services
-- `importer`: all of it in order
+Each node's file is preprocessed, parsed and interpreted. VRRP instances that fail over together are then matched across
+nodes and converted to one group. Priorities and tracking become constraints, and notify scripts become alerts.
 """

@@ -1,4 +1,4 @@
-"""From the files of all machines to one proposal."""
+"""The entry point for importing the keepalived.conf files of all nodes."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ _TYPICAL = re.compile(
 
 
 def recognises(data: bytes) -> bool:
-    """Whether it has a word of keepalived's, in whatever encoding."""
+    """Return whether the data contains a typical keepalived keyword, in UTF-8 or UTF-16."""
     return not (is_xml(data) and b"<<<<<<<" not in data) and _TYPICAL.search(data.replace(b"\0", b"")) is not None
 
 
 def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
-    """Raises NotImported."""
+    """Convert the nodes' keepalived.conf files to one import proposal. Raises NotImported."""
     remarks: list[Remark] = []
     machines = settings_by_node(sources, copy.member_names(), remarks)
     found = services(machines, remarks)

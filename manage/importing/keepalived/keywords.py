@@ -1,4 +1,4 @@
-"""What is said of the words of a keepalived.conf that become no object."""
+"""Preview notes for the keepalived keywords that are not converted."""
 
 from __future__ import annotations
 
@@ -66,17 +66,17 @@ _IDLE = re.compile(
     r"|tmp_config_directory|config_save_dir|(startup|shutdown)_script_timeout|no_email_faults|vmac_addr_prefix"
     r"|use_symlink_paths|json_version|v3_checksum_as_v2"
 )
-"""They tune keepalived's own processes, or say what is so here anyway."""
+"""Keywords that need no note, because they only tune keepalived's processes or match the cluster's behaviour."""
 FOR_THE_CHECKER = re.compile(
     r"notification_email(_from)?|smtp_(server|helo_name|connect_timeout|alert|alert_checker)|router_id|script_user"
     r"|enable_script_security|checker_\w+|lvs_(timeouts|flush_on_?stop|notify_fifo\w*|netlink_\w+)|nftables_ipvs\w*"
     r"|rs_init_notifies|no_checker_emails|umask|net_namespace_ipvs|max_auto_priority"
 )
-"""Of global_defs."""
+"""The global_defs keywords that are passed on to keepalived's IPVS health checker."""
 
 
 def remarks_on(statement: Statement, known: tuple[str, ...]) -> list[Remark]:
-    """For one that its block has no use for. `known`: the words that it has one for."""
+    """Return the preview notes for a statement that is not converted. `known` lists its block's keywords."""
     word = statement.keyword
     for pattern, verdict, text in _SAID:
         if re.fullmatch(pattern, word):

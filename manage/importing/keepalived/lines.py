@@ -1,4 +1,4 @@
-"""A keepalived.conf as one machine reads it: without remarks, with includes, conditions, parameters and sequences."""
+"""Preprocess keepalived.conf for one node: strip comments; expand includes, conditions, parameters and sequences."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ from manage.importing.proposal import NotImported, Place, Remark, Source, Verdic
 
 HOME = "/etc/keepalived"
 LINES_MAX = 100_000
-"""With all that includes and sequences make."""
+"""The maximum number of lines after includes and sequences are expanded."""
 LINE_LETTERS_MAX = 4096
 _DEPTH_MAX = 20
 _CODE = re.compile(r"""(?:[^#!"']+|"(?:[^"\\]|\\.)*"|(?<!\S)'[^']*'|["'])*+""")
 _PASSWORD = re.compile(r"\bauth_pass\s+(?:[^\s{}#!]*(?=\}+(?:\s|$))|\S+)")
-"""Without a brace behind it that closes its block."""
+"""Matches `auth_pass` and its value, but not a closing brace after it."""
 _DEFINITION = re.compile(r"\$([A-Za-z_]\w*)=(.*)", re.DOTALL)
 _USE = re.compile(r"\$\{([A-Za-z_]\w*)\}|\$([A-Za-z_]\w*)(?=\s|$)")
 _CONDITION = re.compile(r"@(\^?)(\S+)\s*")
 _REPETITION = re.compile(r"~(SEQx?|LST)\s*\(([^)]*)\)\s*")
 _INCLUDE = re.compile(r"include[rmwba]?\s+(.+)")
 _PLACEHOLDER = re.compile(r"\{\{\s*(?!(end|else|println)\b)[A-Za-z_][\w.]*\s*(\}\}|[|\[])|<%=|\{%-?\s")
-"""A template's, even in quotes. Other braces there are a command's own, as in docker's --format '{{.State}}'."""
+"""Matches template placeholders even within quotes, but not arguments such as docker's --format '{{.State}}'."""
 _FOREIGN = (
     (re.compile(r"\{\{.*?\}\}|\{%|<%"), "this is a template: import the file that it becomes on the machines"),
     (re.compile(r"^(<{7}|={7}|>{7})"), "this is the mark of a conflict that a merge has left"),
@@ -38,14 +38,14 @@ _FOREIGN = (
 
 
 class Line(Struct, frozen=True):
-    """What counts of a line, and where it was written."""
+    """A preprocessed line and its position in the source file."""
 
     place: Place
     text: str
 
 
 class Reader:
-    """Reads for the machine with one config-id. `ids`: all that conditions have named so far."""
+    """Preprocesses a keepalived.conf for one config-id. `ids` collects the IDs seen in `@` conditions."""
 
     def __init__(self, source: Source, config_id: str, remarks: list[Remark]) -> None:
         self.ids: dict[str, None] = {}
@@ -58,7 +58,7 @@ class Reader:
         self._is_copy = not f"{self._directory}/".startswith(("/etc/", "/usr/local/etc/"))
 
     def lines(self) -> list[Line]:
-        """Raises NotImported."""
+        """Return all preprocessed lines. Raises NotImported."""
         return list(self._file(self._source.name, self._source.data, 0))
 
     def _file(self, name: str, data: bytes, depth: int) -> Iterator[Line]:
@@ -77,7 +77,7 @@ class Reader:
         self._spend(place, 0)
         if len(line) > LINE_LETTERS_MAX:
             raise NotImported((place, f"the line has more than {LINE_LETTERS_MAX} characters"))
-        found = _CODE.match(_PASSWORD.sub("auth_pass", line))  # which may have any character, and is of no use here
+        found = _CODE.match(_PASSWORD.sub("auth_pass", line))  # The unused password may contain any character.
         assert found is not None
         code = found[0].strip()
         bare = code if _PLACEHOLDER.search(code) else re.sub(r'"[^"]*"', '""', code)
@@ -88,7 +88,7 @@ class Reader:
 
     def _spend(self, place: Place, depth: int) -> None:
         self._count += 1
-        if self._count > 2 * LINES_MAX:  # each is counted as it is read, and as it is used
+        if self._count > 2 * LINES_MAX:  # Each line is counted twice: when read and when expanded.
             raise NotImported((place, f"the configuration has more than {LINES_MAX} lines"))
         if depth > _DEPTH_MAX:
             raise NotImported((place, f"includes or parameters are nested over {_DEPTH_MAX} deep: one names itself"))
@@ -114,7 +114,10 @@ class Reader:
             yield Line(place, text)
 
     def _filled(self, place: Place, text: str) -> str:
-        """One round of replacing. The lines that come of it have their own: they may define what later ones use."""
+        """Substitute parameters once.
+
+        The resulting lines are expanded in turn, since they may define more parameters.
+        """
 
         def value(found: re.Match[str]) -> str:
             name = found[1] or found[2]
@@ -126,7 +129,10 @@ class Reader:
         return filled
 
     def _on_the_machine(self, place: Place) -> str:
-        """The directory of a file there. One that is read elsewhere than in /etc is taken for a copy."""
+        """Return a file's directory on its original node.
+
+        Files outside /etc are assumed to be copies of /etc/keepalived.
+        """
         directory = os.path.dirname(os.path.abspath(place.file))
         if not self._is_copy or not directory.startswith(self._directory):
             return directory
@@ -134,7 +140,7 @@ class Reader:
 
     def _included(self, place: Place, pattern: str, depth: int) -> Iterator[Line]:
         path = os.path.join(glob.escape(os.path.dirname(place.file)), pattern)
-        if pattern.startswith(f"{HOME}/"):  # beside a copy lie the other files of its own machine
+        if pattern.startswith(f"{HOME}/"):  # Resolve it within the copied directory.
             path = os.path.join(glob.escape(os.path.dirname(self._source.name)), pattern.removeprefix(f"{HOME}/"))
         names = [name for each in _choices(place, path) for name in sorted(glob.glob(each)) if os.path.isfile(name)]
         if not names and not re.search(r"[*?\[{]", pattern):
@@ -154,7 +160,7 @@ class Reader:
 
 
 def _choices(place: Place, pattern: str) -> list[str]:
-    """What braces stand for, as in csh."""
+    """Expand `{a,b}` alternatives in an include pattern."""
     if pattern.count(",") > _DEPTH_MAX // 2:
         raise NotImported((place, f"include: more than {_DEPTH_MAX // 2} commas between braces"))
     found = re.search(r"\{([^{}]*,[^{}]*)\}", pattern)
@@ -165,7 +171,7 @@ def _choices(place: Place, pattern: str) -> list[str]:
 
 
 def _rounds(place: Place, kind: str, inside: str) -> Iterator[dict[str, str]]:
-    """The values of the parameters in each round of ~SEQ or ~LST."""
+    """Yield the parameter values for each iteration of ~SEQ or ~LST."""
     if kind == "LST":
         sets = re.findall(r"\{([^}]*)\}", inside) if "{" in inside else inside.split(",")
         names, *rows = [[word.strip() for word in each.split(",")] for each in sets or [""]]

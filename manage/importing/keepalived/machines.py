@@ -1,4 +1,4 @@
-"""Which file is whose, and what it says there."""
+"""Assign keepalived.conf files to cluster nodes and read each node's settings."""
 
 from __future__ import annotations
 
@@ -13,11 +13,14 @@ from manage.importing.keepalived.statements import parse
 from manage.importing.proposal import NotImported, Place, Remark, Source, Verdict
 
 ANY_NODE = ""
-"""Stands for the nodes of a configuration that has none yet."""
+"""The placeholder node name for a configuration that has no nodes yet."""
 
 
 def settings_by_node(sources: Sequence[Source], nodes: Sequence[str], remarks: list[Remark]) -> dict[str, Settings]:
-    """A single file is that of all nodes; else a node without a file had no keepalived. Raises NotImported."""
+    """Return each node's keepalived settings. Raises NotImported.
+
+    A single file applies to all nodes. With several files, a node without one is assumed not to have run keepalived.
+    """
     nodes = nodes or [source.node for source in sources if source.node] or [ANY_NODE]
     if len(sources) > len(nodes):
         count = f"{len(nodes)} node{'s' * (len(nodes) > 1)}" if all(nodes) else "no nodes"
@@ -39,12 +42,12 @@ def _read(source: Source, config_id: str, remarks: list[Remark]) -> Settings:
 
 
 def short_name(node: str) -> str:
-    """Without its domain, as conditions name it."""
+    """Return a node name without its domain, as used in `@` conditions."""
     return node.partition(".")[0]
 
 
 def _owners(sources: Sequence[Source], nodes: Sequence[str], remarks: list[Remark]) -> dict[str, Source]:
-    """By what was said, by a node's name in the path or as router_id, or in order."""
+    """Assign files to nodes by `NODE=FILE`, then by a node name in the path or router_id, and finally by order."""
     owners: dict[str, Source] = {}
     for source in (each for each in sources if each.node):
         node = next((each for each in nodes if source.node in (each, short_name(each))), None)
@@ -90,7 +93,9 @@ def _named_ids(source: Source) -> list[str]:
 
 
 def _ids(source: Source, nodes: Sequence[str], remarks: list[Remark]) -> dict[str, str]:
-    """The config-id of each node: its name, unless the conditions are about others, which keepalived got by -i."""
+    """Return each node's config-id: its name, or an ID from the `@` conditions if they match no node
+    (keepalived -i).
+    """
     named = _named_ids(source)
     if not named or any(short_name(node) in named for node in nodes):
         return {node: short_name(node) for node in nodes}

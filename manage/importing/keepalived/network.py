@@ -1,4 +1,4 @@
-"""Addresses, routes and rules, from keepalived's words."""
+"""Parse keepalived's virtual addresses, routes and routing rules."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _INTERFACE = re.compile(r"[^\s/$<>%]{1,15}")
 
 
 class Address(Struct, frozen=True):
-    """`options`: the words behind it, with their values; empty for those that have none."""
+    """A virtual IP address with its keepalived options. Flags have an empty value in `options`."""
 
     place: Place
     ip: str
@@ -30,12 +30,11 @@ class Address(Struct, frozen=True):
 
     @property
     def is_ipv6(self) -> bool:
-        """Else it is of IPv4."""
         return ":" in self.ip
 
 
 def interface(statement: Statement, word: str) -> str:
-    """The name of one, without an alias. Raises NotImported."""
+    """Validate an interface name and return it without its alias suffix. Raises NotImported."""
     name = word.partition(":")[0]
     if not _INTERFACE.fullmatch(name):
         raise statement.wrong("the name of a network interface")
@@ -43,7 +42,7 @@ def interface(statement: Statement, word: str) -> str:
 
 
 def address(statement: Statement) -> Address:
-    """A line of virtual_ipaddress. Raises NotImported."""
+    """Parse a line of a virtual_ipaddress block. Raises NotImported."""
     first, *words = statement.words
     try:
         found = ipaddress.ip_interface(first)
@@ -81,7 +80,7 @@ def _network(statement: Statement, word: str) -> str:
 
 
 def route(statement: Statement) -> str:
-    """In the words of the agent routing: keepalived also takes the destination in the middle, `gw` and `or`."""
+    """Convert a route for the `routing` agent, normalising `gw`, `or` and the position of the destination."""
     words = _own_words_left_out(statement)
     begin = [word for word in (*_VERBS, "inet6") if word in words]
     rest = iter(word for word in words if word not in (*_VERBS, "inet", "inet6"))
@@ -116,7 +115,7 @@ def _taken(words: list[str], keyword: str) -> str:
 
 
 def rule(statement: Statement) -> str:
-    """In the words of the agent routing."""
+    """Convert a routing rule to the syntax of the `routing` agent."""
     words = [{"ip_proto": "ipproto"}.get(word, word) for word in _own_words_left_out(statement) if word != "inet"]
     for keyword, value in zip(words, [*words[1:], ""], strict=True):
         if keyword in ("from", "to"):
@@ -125,5 +124,5 @@ def rule(statement: Statement) -> str:
 
 
 def has_preference(statement: Statement) -> bool:
-    """Whether a rule names its own."""
+    """Return whether a routing rule has an explicit preference."""
     return any(word in _PREFERENCE for word in statement.words)

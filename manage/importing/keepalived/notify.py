@@ -1,7 +1,7 @@
-"""Notify scripts become an alert, whose program tells them of a node's state in keepalived's words.
+"""Convert keepalived notify scripts to an alert that calls them with keepalived's state names.
 
-Alerts run without root's rights, several at a time and in any order. So the program believes nothing of an event: it
-calls itself by sudo without arguments, looks at the node under a lock, and tells a state that is new.
+Alerts run unprivileged, concurrently and in any order, so the generated program does not trust the event. It reruns
+itself through sudo without arguments, reads the node's state under a lock, and calls the scripts only on a change.
 """
 
 from __future__ import annotations
@@ -46,18 +46,18 @@ value=$(attrd_updater --quiet --query --name {name} 2>/dev/null)
 
 
 def is_wanted(service: Service) -> bool:
-    """Whether it has notify scripts."""
+    """Return whether a service has any notify scripts."""
     return any(scripts for node in service.nodes for _, _, scripts in _scripts(service, node))
 
 
 def marker(service: Service, group: str, objects: Objects) -> str:
-    """Add the member whose file says that this node has all addresses of the service; returns its id."""
+    """Add a Dummy resource whose state file shows that the node has all the service's addresses. Return its ID."""
     parameters = {node: {"state": _marker(group)} for node in service.nodes}
     return objects.primitive(f"master-{group}", "Dummy", parameters, operations(10))
 
 
 def alert(service: Service, group: str, members: Sequence[str], placement: Placement, objects: Objects) -> None:
-    """Add the alert and its files. `members`: those up to the marker."""
+    """Add the alert, its program and its sudoers file. `members` lists the group members up to the marker."""
     path = f"{HOME}/notify-{group}"
     objects.lines.append(f"alert {objects.new_id(f'notify-{group}')} {path} meta timeout=300s select resources")
     events = f"start:{members[-1]} | stop:{members[0]} | start:track-* | stop:track-*"
@@ -96,14 +96,14 @@ def _marker(group: str) -> str:
 
 
 def _scripts(service: Service, node: str) -> list[tuple[tuple[str, str], int, dict[str, Command]]]:
-    """Of its instances and its sync group: how each calls itself, its priority, and its scripts."""
+    """Return the (type, name), priority and notify scripts of each of a service's instances and its sync group."""
     found = [(("INSTANCE", each.name), each.priority, each.notify) for each in service.on(node)]
     group = service.groups.get(node)
     return found + ([(("GROUP", group.name), 0, group.notify)] if group else [])
 
 
 def _by_node(texts: Mapping[str, str]) -> str:
-    """Lines of the shell that do on each node what is its own; on one that joins later what the first does."""
+    """Return shell code that runs each node's own snippet. Nodes that join later use the first node's."""
     usual = next(iter(texts.values()))
     names = {node: shlex.quote(short_name(node)) for node, text in texts.items() if text != usual}
     own = "".join(f"{name} | {name}.*)\n{texts[node]};;\n" for node, name in names.items())

@@ -1,4 +1,4 @@
-"""The proposal while it is made: lines of crm under ids that are free, with what differs between nodes as rules."""
+"""Generate crm primitives and clones for the keepalived importer, with rules for per-node parameters."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from manage.importing.proposal import Remark
 from manage.language.words import quote
 
 _RETRY = "failure-timeout=60s"
-"""Else one start of a check that took too long would keep all addresses from its node for good."""
+"""Without an expiry, one timed-out start of a check would permanently ban all virtual IPs from its node."""
 
 
 class Objects(ProposalBuilder):
@@ -24,7 +24,10 @@ class Objects(ProposalBuilder):
         self._copy = copy
 
     def primitive(self, name: str, agent: str, by_node: Mapping[str, Mapping[str, str]], operations: str) -> str:
-        """Add one of a shipped agent; returns its id. The first node's parameters are those without a rule."""
+        """Add a primitive for a built-in agent and return its ID.
+
+        Values that differ from the first node's get a rule.
+        """
         identifier = self.new_id(name)
         usual = next(iter(by_node.values()))
         shared = {key: value for key, value in usual.items() if all(key in each for each in by_node.values())}
@@ -37,33 +40,33 @@ class Objects(ProposalBuilder):
         return identifier
 
     def clone(self, primitive: str, nodes: Sequence[str]) -> str:
-        """Let it run on these nodes; returns the clone's id."""
+        """Add a clone of a primitive, restricted to `nodes`, and return its ID."""
         identifier = self.new_id(f"cl-{primitive}")
         self.lines.append(f"clone {identifier} {primitive} meta {_RETRY}")
         self.keep_on(identifier, nodes)
         return identifier
 
     def keep_on(self, resource: str, nodes: Sequence[str]) -> None:
-        """Ban it from all other nodes, if there are some."""
+        """Restrict a resource to `nodes`, if the cluster has any other nodes."""
         if all(nodes) and set(self._copy.all_node_names()) - set(nodes):
             others = " and ".join(f"#uname ne {quote(node)}" for node in nodes)
             self.lines.append(f"location {self.new_id(f'{resource}-nodes')} {resource} rule -inf: {others}")
 
     @property
     def members(self) -> list[str]:
-        """The cluster's nodes, with those that had no keepalived."""
+        """All voting nodes, including those that did not run keepalived."""
         return self._copy.member_names()
 
 
 def operations(interval_s: float, timeout_s: int = 20) -> str:
-    """Start, stop and a monitor."""
+    """Return the `op` clauses for start, stop and a recurring monitor."""
     interval = f"{interval_s:.0f}s" if interval_s == int(interval_s) else f"{max(interval_s, 0.1) * 1000:.0f}ms"
     once = " ".join(f"op {action} interval=0 timeout={timeout_s}s" for action in ("start", "stop"))
     return f"{once} op monitor interval={interval} timeout={timeout_s}s"
 
 
 def listed(words: Iterable[str]) -> str:
-    """`a, b and c`."""
+    """Join distinct words as `a, b and c`."""
     *others, last = dict.fromkeys(words)
     return f"{', '.join(others)} and {last}" if others else last
 

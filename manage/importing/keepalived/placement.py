@@ -1,7 +1,7 @@
-"""Where a service runs: priorities as scores, preemption as stickiness, what is tracked as attributes with rules.
+"""Convert VRRP priorities to location scores, preemption to stickiness, and tracking to node attribute rules.
 
-A node's score is its priority times SCALE, so that the least stickiness decides between equal priorities only.
-Less again counts a node's rank among its equals.
+A node's score is its priority times `SCALE`, so minimal stickiness only breaks ties between equal priorities. A node's
+rank among nodes of equal priority has still less weight.
 """
 
 from __future__ import annotations
@@ -23,23 +23,26 @@ from manage.language.words import quote
 
 SCALE = 100
 _STAYS = 50_000
-"""More than any two priorities differ by, and less than infinity: a person can still move the service."""
+"""The stickiness for nopreempt. It exceeds any priority difference but is finite, so manual moves still work."""
 _STAYS_MAX = 400_000
-"""For all members of a group together."""
+"""The maximum total stickiness of a group."""
 _MEMBERS_MAX = 2000
 
 _Key = tuple[str, str, int]
-"""A check's kind and name, and the factor of a file's number."""
+"""Identifies a check by its type, its name and the multiplier for a tracked file's value."""
 
 
 class Placement:
-    """For all services together: they share the clones of what they track."""
+    """Generates the placement constraints of all services, which share the clones that run tracked checks."""
 
     def __init__(self, services: Sequence[Service], objects: Objects) -> None:
         self._objects = objects
         self._scale = SCALE if all(len(each.addresses) < SCALE // 2 for each in services) else SCALE * 10
         self._shares_ties = sum(any(_ranks(each).values()) for each in services) > 1
-        """The scheduler would spread these services, where VRRP elects one machine for all: a router needs that."""
+        """Whether to add tie-breakers.
+
+        VRRP elects one node for all services, as routers need; the scheduler would not.
+        """
         self._made = {
             (node, name): (one.name, parameters["nic"])
             for each in services
@@ -47,7 +50,7 @@ class Placement:
             for one in each.on(node)
             for name, parameters in own_interfaces(one).items()
         }
-        """Interfaces that move with a service: whose they are, and the machine's interface below."""
+        """The owning instance and base interface of each VMAC interface, by node and interface name."""
         checks: dict[_Key, dict[str, Check]] = {}
         for service in services:
             for node in service.nodes:
@@ -64,7 +67,10 @@ class Placement:
             objects.note(Verdict.SAME, None, text)
 
     def _tracked(self, service: Service, node: str) -> list[tuple[_Key, Tracked]]:
-        """Each once. Of a sync group the first instance's weights count, and what any of them needs."""
+        """Return a service's tracked checks on a node, without duplicates.
+
+        A sync group uses the first weight given for a check, and requires every check that any instance requires.
+        """
         found: dict[tuple[_Key, bool], Tracked] = {}
         for instance in service.on(node):
             for each in instance.tracked:
@@ -73,7 +79,8 @@ class Placement:
                     owner, below = self._made[node, check.name]
                     if owner == instance.name:
                         continue
-                    # keepalived had it on every machine, with the link of the one below.
+                    # keepalived created this interface on every node, where it mirrored the base interface's link
+                    # state.
                     check = link_of(check.place, below).check
                 weight = 1 if each.weight is None else each.weight
                 factor = weight * self._scale * (-1 if each.reverse else 1) if check.kind == "file" and weight else 1
@@ -101,7 +108,7 @@ class Placement:
                 objects.note(Verdict.DIFFERS, check.place, "processes and files are looked at once a second")
 
     def needs(self, service: Service, node: str) -> list[tuple[str, str]]:
-        """Each attribute, with the test of the shell that its value passes while the node may have the service."""
+        """Return each node attribute that a service requires, with the test(1) condition that its value must meet."""
         found = []
         for key, each in self._tracked(service, node):
             if not each.weight:
@@ -111,14 +118,14 @@ class Placement:
         return found
 
     def stickiness(self, service: Service, members: int) -> int:
-        """Of each member of its group. Raises NotImported."""
+        """Return the stickiness for each member of a service's group. Raises NotImported if the group is too large."""
         rank = max(_ranks(service).values()) if self._shares_ties else 0
         if members > (most := min(self._scale - 1 - 2 * rank, _MEMBERS_MAX)):
             raise NotImported((service.first.place, f"{service.name} has {members} parts: at most {most}"))
         return min(_STAYS * self._scale // SCALE, _STAYS_MAX // members) if _stays(service) else 1 + rank // members
 
     def constrain(self, service: Service, group: str, members: int) -> None:
-        """Add the constraints of its group."""
+        """Add the location and order constraints of a service's group."""
         objects = self._objects
         objects.keep_on(group, service.nodes)
         least = self._prefer(service, group)
@@ -141,17 +148,20 @@ class Placement:
                 f"location {name} {group} " + " ".join(f"rule {score}: {test}" for score, test in rules)
             )
             self._tell(service, by_node)
-        if worst + least < 0:  # a score below 0 is a ban, which no weight is
+        if worst + least < 0:  # A negative total would ban the node, which a VRRP weight never does.
             objects.lines.append(
                 f"location {objects.new_id(f'{group}-anywhere')} {group} rule {-worst}: defined #uname"
             )
         for key in dict.fromkeys(key for key, _, _ in uses):
-            # Else the node whose check answers first would win a cold start.
+            # Without this order, the node whose check finishes first would win at a cold start.
             name = objects.new_id(f"{group}-after-{self._attributes[key]}")
             objects.lines.append(f"order {name} Optional: {self._clones[key]} {group} symmetrical=false")
 
     def _rules(self, key: _Key, weight: int, reverse: bool) -> Iterator[tuple[str, str]]:
-        """Scores with their tests, of which at most one holds. A check that has not answered yet counts as failed."""
+        """Yield mutually exclusive (score, expression) rules for a check.
+
+        A check without a result is treated as failed.
+        """
         name = self._attributes[key]
         if not weight:
             yield "-inf", f"not_defined {name}"
@@ -168,7 +178,7 @@ class Placement:
     def _giving_way(
         self, service: Service, key: _Key, by_node: dict[str, Tracked], stays: int
     ) -> list[tuple[str, str]]:
-        """With nopreempt on the best node alone, another one still takes over where a check brings that below it."""
+        """Return a rule that cancels stickiness when a failed check drops a nopreempt node below a preempting node."""
         best = _best(service)
         others = [_effective(service, node) for node in service.nodes if _preempts(service, node)]
         each = by_node.get(best)
@@ -179,7 +189,7 @@ class Placement:
         return [(str(-stays), f"#uname eq {quote(best)} and {self._attributes[key]} eq {int(each.reverse)}")]
 
     def _prefer(self, service: Service, group: str) -> int:
-        """Returns the least score that a node gets."""
+        """Add location constraints for the nodes' priorities, and return the lowest score."""
         objects = self._objects
         priorities = {node: service.on(node)[0].priority for node in service.nodes}
         least, delay_s = min(priorities.values()), _delay_s(service)
@@ -217,14 +227,14 @@ class Placement:
 
 
 def _joined(rules: list[tuple[str, str]]) -> list[tuple[str, str]]:
-    """The first two as one, where they have one score."""
+    """Combine the first two rules with `or` if they have the same score."""
     if len(rules) < 2 or rules[0][0] != rules[1][0] or " and " in rules[1][1]:
         return rules
     return [(rules[0][0], f"{rules[0][1]} or {rules[1][1]}"), *rules[2:]]
 
 
 def _effective(service: Service, node: str) -> int:
-    """Its priority while all is well."""
+    """Return a node's effective priority for a service while all checks are healthy."""
     first = service.on(node)[0]
     weights = [
         -(each.weight or 0) if each.reverse else each.weight or 0 for each in first.tracked if each.check.kind != "file"
@@ -233,7 +243,7 @@ def _effective(service: Service, node: str) -> int:
 
 
 def _ranks(service: Service) -> dict[str, int]:
-    """For each node, how many later ones have its priority."""
+    """Return each node's tie-breaking rank: the number of later nodes with the same priority."""
     priorities = [_effective(service, node) for node in service.nodes]
     return {node: priorities[at + 1 :].count(priorities[at]) for at, node in enumerate(service.nodes)}
 
@@ -243,7 +253,7 @@ def _is_owner(service: Service, node: str) -> bool:
 
 
 def _of_owner(service: Service) -> int:
-    """A priority that no other node reaches by its weights, which keepalived cuts off below the owner's."""
+    """Return a priority for the address owner that no other node can reach through weights, as in keepalived."""
     return max([OWNER, *(_effective(service, node) + 1 for node in service.nodes if not _is_owner(service, node))])
 
 
@@ -259,7 +269,7 @@ def _preempts(service: Service, node: str) -> bool:
 
 
 def _stays(service: Service) -> bool:
-    """Stickiness is the same on all nodes, so the wish of the node that would take the service back decides."""
+    """Return whether a service does not fail back. Stickiness is global, so the preferred node's nopreempt decides."""
     return not _preempts(service, _best(service))
 
 

@@ -1,4 +1,4 @@
-"""What moves with a service: its hardware addresses, addresses, routes and rules."""
+"""Generate the resources of a VRRP service: virtual MAC addresses, virtual IPs, routes and routing rules."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _LEFT_OUT = ("peer", "home", "mngtmpaddr", "autojoin", "scope")
 
 
 def members(service: Service, objects: Objects) -> list[str]:
-    """Add them; returns their ids in the order of their starts."""
+    """Add a service's network resources and return their IDs in start order."""
     found = [name for router in service.routers for name in _vmacs(router, objects)]
     for router in service.routers:
         by_ip = {node: {each.ip: each for each in instance.addresses} for node, instance in router.items()}
@@ -30,19 +30,19 @@ def members(service: Service, objects: Objects) -> list[str]:
 
 
 def own_interfaces(instance: Instance) -> dict[str, dict[str, str]]:
-    """The parameters of each interface that is made for it, by its name."""
+    """Return the parameters of each VMAC interface of an instance, by interface name."""
     made = [_vmac_for(instance, address) for address in instance.addresses]
     own = [{"nic": instance.interface, "name": instance.vmac[0], "mac": instance.vmac[1]}] if instance.vmac else []
     return {each["name"]: each for each in (*own, *made) if each}
 
 
 def require_interface(node: str, name: str, objects: Objects) -> None:
-    """A file that was given for another machine often shows by this."""
+    """Require an interface to exist on a node. This also catches many files assigned to the wrong node."""
     objects.require(node, f"test -e /sys/class/net/{shlex.quote(name)}", f"there is no interface {name}")
 
 
 def _vmac_for(instance: Instance, address: Address) -> dict[str, str]:
-    """The interface that an address is put on; empty where that is one of the machine's."""
+    """Return the parameters of an address's VMAC interface, or an empty dict if it uses an existing interface."""
     nic, mac = address.options.get("dev", instance.interface), hardware_address(instance, address)
     is_apart = "use_vmac" in address.options
     if instance.vmac and nic in (instance.interface, instance.vmac[0]):
@@ -79,7 +79,7 @@ def _parameters(node: str, instance: Instance, address: Address, objects: Object
     require_interface(node, below, objects)
     nic = vmac.get("name", below)
     found = {"ip": address.ip, "cidr_netmask": str(address.prefix), "nic": nic, **instance.announcements}
-    if vmac:  # advertisements kept the hardware address in the tables of switches
+    if vmac:  # Refresh the switches' MAC tables, as VRRP advertisements did.
         found["arp_count_refresh"] = "1"
     if broadcast := options.get("brd") or options.get("broadcast"):
         found["broadcast"] = broadcast

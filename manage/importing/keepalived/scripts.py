@@ -1,7 +1,7 @@
-"""What is asked of people's scripts: that they are there, and leave keepalived alone.
+"""Check that the user's scripts exist and do not start or stop keepalived.
 
-Many hand over by ending keepalived, which moves nothing now. One that starts it would bring a second owner of the
-addresses.
+Many scripts trigger a failover by stopping keepalived, which no longer works. Starting it would create a second owner
+of the virtual IPs.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from manage.importing.proposal import NotImported, Place
 _SWITCHES = (
     "^[^#]*(((stop|kill[a-z]*|pidof)[^;|&#]*|start)[ \t]keepalived|keepalived([.]service)?[ \t]+(stop|start|restart))"
 )
-"""For grep and for Python."""
+"""Matches commands that start or stop keepalived. It must be valid for both grep -E and Python."""
 _LOOKS = re.compile(r"^(\S*sh -c ')?(\S*/)?(pidof|(killall|pkill) -0) ")
 _NAMED = re.compile(r"(^|[\s'])(/\S*bin/)?keepalived(\.service)?($|[\s';&|>])")
 _NAMESAKE = re.compile(r"\s(-[uUDdt]|--(user(name)?|dbname|database|tag))\s+keepalived\b")
-"""A user, a database or a tag in the log."""
+"""Matches a user, database or log tag that is merely named keepalived."""
 _VERDICT = re.compile(r"(&&|\|\||;)\s*exit\b")
 _INTERPRETED = re.compile(r"(?<![\w/.-])/[\w/.-]+\.(?:sh|bash|py|pl)\b")
 AS_A_CHECK = "let it exit with 1 instead, and give it no weight"
@@ -28,7 +28,7 @@ AS_A_NOTICE = "take that out; a vrrp_script without weight moves the addresses"
 
 
 def only_looks_for_keepalived(place: Place, command: str) -> bool:
-    """Whether a check fails as soon as keepalived is gone. Raises NotImported where it checks more than that."""
+    """Return whether a check only tests that keepalived is running. Raises NotImported if it tests that and more."""
     if not _NAMED.search(_NAMESAKE.sub("", command)):
         return False
     is_single = not re.search(r"&&|\|\||;", _VERDICT.sub("", command))
@@ -40,14 +40,17 @@ def only_looks_for_keepalived(place: Place, command: str) -> bool:
 
 
 def require_script(node: str, place: Place, words: Sequence[str], user: str, advice: str, objects: Objects) -> None:
-    """`advice`: what to do where it stops or starts keepalived. Raises NotImported where these words do."""
+    """Add preflight checks that a script and its user exist, and that it does not start or stop keepalived.
+
+    `advice` describes the fix for such a script. Raises NotImported if the command line itself does so.
+    """
     switches = f"stops or starts keepalived, which would move nothing or fight over the addresses: {advice}"
     if re.search(_SWITCHES, " ".join(words)):
         raise NotImported((place, f"this command {switches}"))
     if user:
         objects.require(node, f"id -- {shlex.quote(user)}", f"{place}: there is no user {user}")
     program = shlex.quote(words[0])
-    if "/" not in words[0]:  # 'command -v' would name the shell's own test, kill or echo
+    if "/" not in words[0]:  # 'command -v' would find the shell built-ins test, kill and echo.
         program = f'"$(IFS=:; for d in $PATH; do test -x "$d"/{program} && echo "$d"/{program} && break; done)"'
     objects.require(node, f"test -x {program}", f"{place}: {words[0]} is no program there")
     files = {words[0]: program} | {path: path for path in _INTERPRETED.findall(" ".join(words[1:]))}

@@ -1,4 +1,4 @@
-"""Services: the instances of all machines that move together."""
+"""Match VRRP instances across nodes, and group those that fail over together into services."""
 
 from __future__ import annotations
 
@@ -8,39 +8,39 @@ from manage.importing.keepalived.settings import Instance, Settings, SyncGroup
 from manage.importing.proposal import NotImported, Remark, Verdict
 
 Router = dict[str, Instance]
-"""A virtual router: its instance on each node that has it."""
+"""A virtual router, as a map from node name to that node's VRRP instance."""
 
 
 class Service(Struct):
-    """An instance, or those of a sync group."""
+    """A unit of failover: one virtual router, or all the virtual routers of a sync group."""
 
     name: str
     routers: list[Router]
     groups: dict[str, SyncGroup]
-    """By node."""
+    """The sync group definition on each node."""
 
     @property
     def nodes(self) -> list[str]:
-        """Those that can have it."""
+        """The nodes that can run the service."""
         return list(self.routers[0])
 
     @property
     def first(self) -> Instance:
-        """For the place of what is said of it."""
+        """The first VRRP instance, whose file position is used in messages about the service."""
         return next(iter(self.routers[0].values()))
 
     def on(self, node: str) -> list[Instance]:
-        """Its instances there."""
+        """Return the service's VRRP instances on a node."""
         return [router[node] for router in self.routers]
 
     @property
     def addresses(self) -> list[str]:
-        """All that move with it."""
+        """All virtual IP addresses of the service."""
         return [address.ip for instance in self.on(self.nodes[0]) for address in instance.addresses]
 
 
 def services(machines: dict[str, Settings], remarks: list[Remark]) -> list[Service]:
-    """Raises NotImported where the machines contradict each other."""
+    """Combine the nodes' VRRP instances into services. Raises NotImported if their files are inconsistent."""
     routers = _routers(machines, remarks)
     router_of = {(node, instance.name): router for router in routers for node, instance in router.items()}
     service_of: dict[int, Service] = {}
@@ -63,7 +63,9 @@ def services(machines: dict[str, Settings], remarks: list[Remark]) -> list[Servi
 
 
 def _routers(machines: dict[str, Settings], remarks: list[Remark]) -> list[Router]:
-    """Instances are the same where their addresses are: names may differ, and a number may be used on several links."""
+    """Match instances across nodes mainly by address, since names can differ and router IDs can repeat on
+    other links.
+    """
     routers: list[Router] = []
     known: dict[str | tuple[int, str], Router] = {}
     for node, settings in machines.items():

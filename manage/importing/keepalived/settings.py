@@ -1,4 +1,4 @@
-"""What the statements of one machine mean."""
+"""Interpret one node's parsed keepalived.conf as VRRP instances, sync groups and checks."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from manage.importing.keepalived.statements import Statement
 from manage.importing.proposal import NotImported, Place, Remark, Verdict
 
 OWNER = 255
-"""The priority of the machine that owns the addresses, which no weight changes."""
+"""The priority of the VRRP address owner. Weights do not change it."""
 _CHECKS = {"vrrp_script": "script", "vrrp_track_process": "process", "track_file": "file", "vrrp_track_file": "file"}
 _FOR_IPVS = ("virtual_server", "virtual_server_group", "SSL")
 _STATIC = {"static_ipaddress": "address", "static_routes": "route", "static_rules": "rule"}
@@ -38,16 +38,16 @@ _OF_A_CHECK = {
     "file": ("file", "weight", "init_file"),
 }  # fmt: skip
 _FIRST_COUNTS = (*_NOTIFY, "group", "file", "process")
-"""Of other words that stand twice in a block keepalived takes the last."""
+"""Keywords for which keepalived uses the first occurrence in a block. For all others it uses the last."""
 _FIRST_PREFERENCE = 16384
-"""What keepalived gives a family's first rule that has none; later ones count down."""
+"""The preference that keepalived assigns to the first unnumbered rule of an address family. It then counts down."""
 _SHELL = re.compile(r"[|&;<>`]|\$[({A-Za-z_]")
 _BASH = re.compile(r"/dev/(tcp|udp)/|&>|>&\s*[^\s\d-]|\|&|\[\[\s|<<<|[<>]\(|\s==\s|(?<!\$)\(\(|\$'|\bsource\s")
-"""Red Hat's sh knows these. Debian's fails at them, or with &> lets every check succeed."""
+"""Bash syntax that Red Hat's sh accepts. In Debian's sh it fails or, with &>, makes every check succeed."""
 
 
 class Command(Struct, frozen=True):
-    """A script with its arguments. `account`: its user, and perhaps its group; empty for keepalived's default."""
+    """A script with its arguments. `account` is its user and optional group, or empty for keepalived's default."""
 
     place: Place
     words: tuple[str, ...]
@@ -55,7 +55,7 @@ class Command(Struct, frozen=True):
 
 
 class Check(Struct, frozen=True):
-    """Something that is tracked, with the parameters of the agent track."""
+    """A tracked script, process, file or interface, with its parameters for the `track` agent."""
 
     place: Place
     kind: str
@@ -65,7 +65,7 @@ class Check(Struct, frozen=True):
 
 
 class Tracked(Struct, frozen=True):
-    """What a check means for an instance. `weight` 0: no addresses without it; None: a file's, where none is said."""
+    """An instance's use of a check. Weight 0 makes the check mandatory; None is a tracked file's default weight."""
 
     place: Place
     check: Check
@@ -74,7 +74,7 @@ class Tracked(Struct, frozen=True):
 
 
 class Instance(Struct):
-    """A vrrp_instance."""
+    """The settings of one vrrp_instance block."""
 
     place: Place
     name: str
@@ -85,22 +85,22 @@ class Instance(Struct):
     preempts: bool = True
     preempt_delay_s: float = 0
     vmac: tuple[str, str] | None = None
-    """The interface's name and hardware address."""
+    """The name and MAC address of the VMAC interface."""
     announcements: dict[str, str] = field(default_factory=dict)
-    """Parameters of IPaddr2."""
+    """The IPaddr2 parameters for gratuitous ARP."""
     addresses: list[network.Address] = field(default_factory=list)
     routes: list[str] = field(default_factory=list)
     rules: list[str] = field(default_factory=list)
     tracked: list[Tracked] = field(default_factory=list)
     notify: dict[str, Command] = field(default_factory=dict)
     peers: int = 0
-    """How many other machines it names."""
+    """The number of other machines in unicast_peer."""
     places: dict[str, Place] = field(default_factory=dict)
-    """Of its statements, by their keywords."""
+    """The file position of each statement, by keyword."""
 
 
 class SyncGroup(Struct):
-    """A vrrp_sync_group. What it tracks stands in its instances."""
+    """The settings of one vrrp_sync_group block. Its tracked checks are copied into its instances."""
 
     name: str
     members: list[str]
@@ -108,7 +108,7 @@ class SyncGroup(Struct):
 
 
 class Settings:
-    """Of one machine. Raises NotImported."""
+    """The interpreted keepalived configuration of one node. The constructor raises NotImported for invalid input."""
 
     def __init__(self, statements: list[Statement], remarks: list[Remark]) -> None:
         self.instances: dict[str, Instance] = {}
@@ -121,9 +121,9 @@ class Settings:
         self._checks: dict[tuple[str, str], Tracked | None] = {}
         self._untracked: dict[tuple[str, str], Place] = {}
         self._numbers: dict[tuple[str, str], int] = {}
-        """Of the checks, in the order of their definitions."""
+        """The index of each check in definition order."""
         self._checks_above: dict[int, int] = {}
-        """How many are defined before an instance or a group, by the id of its statement."""
+        """The number of checks defined before each instance or group, keyed by `id(statement)`."""
         for statement in (*statements, *self.globals):
             if statement.keyword == "net_namespace":
                 raise NotImported((statement.place, "net_namespace: a cluster's addresses are in its node's namespace"))
@@ -146,12 +146,12 @@ class Settings:
             if statement.keyword == "vrrp_sync_group":
                 self._define_group(statement)
         for (kind, name), place in self._untracked.items():
-            if kind != "file":  # which virtual servers may use
+            if kind != "file":  # Virtual servers may still use a file.
                 self._say(Verdict.SAME, place, f"nothing tracks the {kind} {name}, and it is left out")
 
     @property
     def router_id(self) -> str:
-        """What the machine calls itself; may be empty."""
+        """The router_id from global_defs, or an empty string."""
         return "".join(self._global["router_id"].words[1:2]) if "router_id" in self._global else ""
 
     def _say(self, verdict: Verdict, place: Place, text: str) -> None:
@@ -160,7 +160,10 @@ class Settings:
     def _heeded(
         self, block: list[Statement], known: tuple[str, ...], *, is_top: bool = False, once: tuple[str, ...] = ()
     ) -> dict[str, Statement]:
-        """The statement that counts for each known word; others get remarks. `once`: more words whose first does."""
+        """Return the effective statement for each known keyword in a block, and add notes for the other statements.
+
+        `once` lists additional keywords for which the first occurrence wins.
+        """
         found: dict[str, Statement] = {}
         for each in block:
             if not is_top and each.keyword in ("vrrp_instance", "vrrp_script", "virtual_server"):
@@ -189,7 +192,7 @@ class Settings:
             text = f"a static {kind} goes when keepalived stops: put it into the machine's own network configuration"
             self._say(Verdict.TO_DO, each.place, text)
 
-    # --- what is tracked
+    # --- tracked checks
 
     def _command(self, statement: Statement, account: list[str]) -> Command:
         text = statement.value("a program")
@@ -282,7 +285,7 @@ class Settings:
                     )
 
     def _without_weights(self, instance: Instance, why: str, *, is_owner: bool) -> None:
-        """As keepalived, which says so only in its log."""
+        """Drop the weights or weighted checks that keepalived ignores for address owners and in sync groups."""
         kept: list[Tracked] = []
         for each in instance.tracked:
             kind = each.check.kind
@@ -371,7 +374,7 @@ class Settings:
 
         found: dict[str, network.Address] = {}
         advertised, excluded = ([network.address(line) for line in lines(word)] for word in _ADDRESSES)
-        for address in (*advertised, *excluded):  # the first decides the family, and so the hardware address
+        for address in (*advertised, *excluded):  # The first address determines the family and thus the MAC.
             if not instance.interface and "dev" not in address.options:
                 usual = self._global.get("default_interface")
                 address.options["dev"] = network.interface(usual, usual.value()) if usual else "eth0"
@@ -420,7 +423,7 @@ class Settings:
 
     def _define_group(self, block: Statement) -> None:
         name = block.value("a name before the {")
-        bare = [each for each in block.inner if each.keyword in self.instances]  # as the first versions had it
+        bare = [each for each in block.inner if each.keyword in self.instances]  # early keepalived syntax
         said = self._heeded([each for each in block.inner if each.keyword not in self.instances], _OF_A_GROUP)
         for line in bare:
             text = f"{name} is taken for a sync group; keepalived 2.2 ignored members outside of 'group {{ }}'"
@@ -439,7 +442,7 @@ class Settings:
         for member in members:
             if "group" in said and not said.keys() & {"sync_group_tracking_weight", "global_tracking"}:
                 self._without_weights(self.instances[member], "in an instance of a sync group", is_owner=False)
-            # The group's weight replaces that of an instance; what an instance can't do without stays so.
+            # The group's weight replaces an instance's weight, but the instance's mandatory checks remain.
             own = self.instances[member].tracked
             kept = [each for each in own if each.weight == 0 or (each.check.kind, each.check.name) not in of_all]
             self.instances[member].tracked = kept + tracked
@@ -449,7 +452,7 @@ class Settings:
 
 
 def _preferences(statements: list[Statement]) -> dict[int, int]:
-    """Of the rules that name none, by the id of their statement. Static ones use numbers up, too."""
+    """Assign preferences to unnumbered routing rules, keyed by `id(statement)`. Static rules also consume numbers."""
     blocks = (each for top in statements for each in (top, *(top.block or ())))
     rules = (line for each in blocks if each.keyword in ("static_rules", "virtual_rules") for line in each.inner)
     by_family: dict[bool, list[Statement]] = {}
@@ -459,25 +462,25 @@ def _preferences(statements: list[Statement]) -> dict[int, int]:
 
 
 def _peers(block: Statement) -> int:
-    """At least: many files list the machine's own address too."""
+    """Return a lower bound on the number of unicast peers. Many files also list the node's own address."""
     own = {each.value() for each in block.inner if each.keyword == "unicast_src_ip"}
     named = {line.words[0] for each in block.inner if each.keyword == "unicast_peer" for line in each.block or ()}
     return len(named - own) if own else len(named) - 1
 
 
 def hardware_address(instance: Instance, address: network.Address | None = None) -> str:
-    """That of the virtual router, for its first address or this one. Source: RFC 5798, section 7.3."""
+    """Return the virtual router's MAC address for `address`, by default its first. Source: RFC 5798, section 7.3."""
     address = address or next(iter(instance.addresses), None)
     return f"00:00:5e:00:0{2 if address and address.is_ipv6 else 1}:{instance.router_id:02x}"
 
 
 def link_of(place: Place, interface: str) -> Tracked:
-    """No addresses without this interface."""
+    """Return a mandatory check of an interface's link state."""
     return Tracked(place, Check(place, "interface", interface, {"interface": interface}))
 
 
 def _weighted(statement: Statement, at: int, usual: Tracked) -> Tracked:
-    """With the weight that stands from this word on."""
+    """Return `usual` with the `weight N [reverse]` clause that starts at word `at` of the statement."""
     words = statement.words[at:]
     if words[0] != "weight" or words[2:] not in ([], ["reverse"], ["noreverse"], ["no_reverse"]):
         raise statement.wrong("one name a line, and perhaps 'weight NUMBER' and 'reverse'")

@@ -1,4 +1,4 @@
-"""The lines of a keepalived.conf as a tree, and the values of their words."""
+"""Parse preprocessed keepalived.conf lines into a tree of statements."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _TRUTH = {"on": True, "true": True, "yes": True, "off": False, "false": False, "
 
 
 class Statement(Struct):
-    """A line, or a block with its head. `written`: the words with their quotes."""
+    """A keepalived statement with its optional block. `written` holds the words with their original quotes."""
 
     place: Place
     written: list[str]
@@ -25,54 +25,54 @@ class Statement(Struct):
 
     @property
     def words(self) -> list[str]:
-        """Without their quotes."""
+        """The statement's words with quotes removed."""
         return [_unquoted(word) for word in self.written]
 
     @property
     def keyword(self) -> str:
-        """The first word."""
+        """The statement's first word."""
         return self.written[0]
 
     @property
     def inner(self) -> list[Statement]:
-        """What the block has. Raises NotImported where there is none."""
+        """The statements in this statement's block. Raises NotImported if it has no block."""
         if self.block is None:
             raise self.wrong("a block in { }")
         return self.block
 
     def wrong(self, expected: str) -> NotImported:
-        """The error for it."""
+        """Return an import error that quotes this statement and describes the expected input."""
         hint = "; no line defines that parameter" if any("$" in word for word in self.written) else ""
         return NotImported((self.place, f"'{' '.join(self.written)}': expected {expected}{hint}"))
 
     def value(self, expected: str = "a value") -> str:
-        """The word behind the keyword. Raises NotImported."""
+        """Return the statement's first argument. Raises NotImported if it is missing."""
         if len(self.written) < 2 or not self.words[1]:
             raise self.wrong(expected)
         return self.words[1]
 
     def number(self, least: int, most: int, at: int = 1) -> int:
-        """A whole number. Raises NotImported."""
+        """Return the word at index `at` as an integer within the given range. Raises NotImported."""
         word = "".join(self.words[at : at + 1])
         if not re.fullmatch(r"[-+]?[0-9]{1,10}", word) or not least <= int(word) <= most:
             raise self.wrong(f"a whole number from {least} to {most}")
         return int(word)
 
     def seconds(self) -> float:
-        """A time, which may have a fraction. Raises NotImported."""
+        """Return the first argument as seconds, which may be fractional. Raises NotImported."""
         if not re.fullmatch(r"[0-9]{1,6}(\.[0-9]*)?|\.[0-9]+", self.value("seconds")):
             raise self.wrong("seconds, as 2 or 0.5")
         return float(self.value())
 
     def flag(self) -> bool:
-        """True where no word follows. Raises NotImported."""
+        """Return the first argument as a boolean, or True if there is none. Raises NotImported."""
         word = self.words[1].lower() if self.written[1:] else "on"
         if word not in _TRUTH:
             raise self.wrong("on or off")
         return _TRUTH[word]
 
     def lines(self, indent: str = "") -> Iterator[str]:
-        """As keepalived reads it."""
+        """Yield the statement and its block in keepalived.conf syntax."""
         yield indent + " ".join(self.written) + ("" if self.block is None else " {")
         if self.block is not None:
             for inner in self.block:
@@ -88,7 +88,10 @@ def _unquoted(word: str) -> str:
 
 
 def parse(lines: Sequence[Line]) -> list[Statement]:
-    """A statement ends with its line or at a brace; a block may begin in the next line. Raises NotImported."""
+    """Parse lines into statements. Raises NotImported.
+
+    A statement ends at the end of its line or at a brace. Its block may open on the next line.
+    """
     top: list[Statement] = []
     opened: list[Statement] = []
     for line in lines:

@@ -1,4 +1,4 @@
-"""Virtual servers stay keepalived's: in files of their own, which a resource runs where their addresses are."""
+"""Move IPVS virtual servers into separate keepalived files, which a resource runs on the virtual IP's node."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ _SCRIPTS = ("misc_path", "notify_up", "notify_down", "quorum_up", "quorum_down")
 
 
 class VirtualServers:
-    """Those of all machines, by the service that has their addresses."""
+    """The IPVS virtual servers of all nodes, grouped by the service that owns their addresses."""
 
     def __init__(self, machines: dict[str, Settings], services: Sequence[Service], objects: Objects) -> None:
-        """Raises NotImported."""
+        """Validate the virtual servers and assign them to services. Raises NotImported."""
         self._machines = machines
         self._objects = objects
         self._servers: dict[int | None, dict[str, list[Statement]]] = {}
@@ -50,7 +50,7 @@ class VirtualServers:
                 )
 
     def member(self, service: Service, group: str) -> list[str]:
-        """Add the resource for those of a service, if it has some; returns its id."""
+        """Add the resource for a service's virtual servers, if it has any, and return its ID in a list."""
         servers = self._servers.get(id(service))
         if servers is None:
             return []
@@ -64,7 +64,7 @@ class VirtualServers:
         return [self._resource(self._objects.new_id(f"{group}-servers"), f"ipvs-{group}", by_node, text)]
 
     def everywhere(self) -> None:
-        """Add a clone for those that belong to no one service."""
+        """Add a clone for the virtual servers that do not belong to exactly one service."""
         if servers := self._servers.get(None):
             text = "virtual servers of a firewall mark, or of addresses of no one instance, run on all their nodes"
             name = self._objects.new_id("virtual-servers", may_be_taken=True)
@@ -107,7 +107,7 @@ def _group_of(server: Statement, settings: Settings) -> Statement | None:
 
 
 def _addresses(server: Statement, settings: Settings) -> Iterator[str]:
-    """All that it serves; an empty one for what is no address."""
+    """Yield a virtual server's addresses. An empty string represents a firewall mark or an oversized range."""
     group = _group_of(server, settings)
     for line, word in [(each, each.words[0]) for each in group.inner] if group else [(server, server.value())]:
         first, _, last = word.partition("-")
@@ -123,13 +123,13 @@ def _addresses(server: Statement, settings: Settings) -> Iterator[str]:
 
 
 def _last(first: str, written: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
-    """The end of a range, which may be written as its last part alone."""
+    """Parse the end of an address range, which may be abbreviated to its last component."""
     mark = ":" if ":" in first else "."
     return ipaddress.ip_address(written if mark in written else first.rpartition(mark)[0] + mark + written)
 
 
 def _sections(settings: Settings, servers: list[Statement]) -> list[list[Statement]]:
-    """What the file of one node has, in parts whose order matters."""
+    """Return the sections of one node's IPVS file, in the order that keepalived requires."""
     shared = [_for_own_servers(each) for each in settings.globals if FOR_THE_CHECKER.fullmatch(each.keyword)]
     has_files = any(each.keyword == "FILE_CHECK" for server in servers for each in _all_in(server))
     groups = {id(group): group for server in servers if (group := _group_of(server, settings)) is not None}
@@ -143,13 +143,13 @@ def _sections(settings: Settings, servers: list[Statement]) -> list[list[Stateme
 
 
 def _for_own_servers(statement: Statement) -> Statement:
-    """Without VS a stop would empty the kernel's whole table, in which other resources have their servers."""
+    """Add `VS` to lvs_flush_on_stop, so that a stop does not flush other resources' IPVS entries."""
     is_flush = statement.keyword.startswith("lvs_flush")
     return Statement(statement.place, ["lvs_flush_on_stop", "VS"]) if is_flush else statement
 
 
 def _text(by_node: dict[str, list[list[Statement]]]) -> str:
-    """One file for all nodes: a block that not all of them have alike stands behind the names of those that do."""
+    """Render one file for all nodes, with `@node` conditions on the blocks that differ."""
     lines = ["# For 'keepalived --check', which the cluster runs."]
     for section in zip(*by_node.values(), strict=True):
         blocks: dict[tuple[str, ...], dict[str, None]] = {}
