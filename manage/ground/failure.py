@@ -3,7 +3,7 @@
 This module imports nothing, so that tools called from monitor operations start quickly.
 """
 
-NO_TEXT = "a character in it can't stand in a document or a name (a control character, or bytes that are no UTF-8)"
+NO_TEXT = "the input contains a control character or invalid UTF-8, which is not allowed in XML or in a name"
 
 
 def is_about_characters(error: Exception) -> bool:

@@ -96,7 +96,7 @@ def named_values(words: Iterable[str]) -> dict[str, str]:
     for word in words:
         name, equals, value = word.partition("=")
         if not equals or not name:
-            raise UsageError(f"'{word}' is no NAME=VALUE")
+            raise UsageError(f"'{word}' is not in the form NAME=VALUE")
         if name in found:
             raise UsageError(f"{name} is given twice")
         found[name] = value

@@ -52,15 +52,15 @@ def read_at_most(file: str | os.PathLike[str] | IO[bytes], name: str, size: int)
         with open_unpacked(file, name) as content:
             return content.read(size)
     except EOFError:
-        raise ValueError(f"{name} is cut off") from None
+        raise ValueError(f"{name} is truncated") from None
     except OSError as error:
         if error.errno is not None:
             raise
-        raise ValueError(f"{name} is not compressed as its name says: {error}") from None
+        raise ValueError(f"cannot decompress {name} in the format that its suffix indicates: {error}") from None
     except Exception as error:
         if type(error).__name__ not in ("LZMAError", "error"):  # The lzma and zlib errors share no base class.
             raise
-        raise ValueError(f"{name} is not compressed as its name says: {error}") from None
+        raise ValueError(f"cannot decompress {name} in the format that its suffix indicates: {error}") from None
 
 
 def unpacked(data: bytes, name: str) -> bytes:
@@ -73,7 +73,7 @@ def unpacked(data: bytes, name: str) -> bytes:
     except ValueError as error:
         raise Failure(exit_codes.CONFIG, str(error)) from None
     if len(content) > limit:
-        text = f"{name} has more than {limit} bytes when it is unpacked ({DOCUMENT_VARIABLE} changes that limit)"
+        text = f"{name} exceeds {limit} bytes when decompressed; set {DOCUMENT_VARIABLE} to raise the limit"
         raise Failure(exit_codes.CONFIG, text)
     return content
 

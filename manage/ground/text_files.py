@@ -18,7 +18,7 @@ def text_of(data: bytes, name: str) -> str:
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         advice = f"save it as UTF-8, or convert it: iconv -f iso-8859-1 -t utf-8 {name}"
-        raise Failure(exit_codes.DATA_ERROR, f"{name}:{line}: this is no UTF-8 text; {advice}") from None
+        raise Failure(exit_codes.DATA_ERROR, f"{name}:{line}: the file is not valid UTF-8; {advice}") from None
     return _lines_of(text)
 
 

@@ -33,7 +33,7 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
     first = _format_of(sources[0])
     for source in sources[1:]:
         if (other := _format_of(source)) is not first:
-            mixed = f"this is a {other.name}, and {sources[0].name} is a {first.name}: import one after the other"
+            mixed = f"this is a {other.name}, but {sources[0].name} is a {first.name}: import them separately"
             raise NotImported((Place(source.name), mixed))
     return first.propose(sources, copy)
 
@@ -45,6 +45,13 @@ def _format_of(source: Source) -> Format:
     if not source.data.strip():
         raise NotImported((Place(source.name), "the file is empty"))
     if re.search(rb"(?m)^cluster:", source.data) and b"node_count" in source.data:
-        raise NotImported((Place(source.name), "this is OCFS2's cluster.conf, without services: expected cman's XML"))
+        raise NotImported(
+            (
+                Place(source.name),
+                "this is an OCFS2 cluster.conf, which defines no services: expected cman's XML cluster.conf",
+            )
+        )
     expected = " or a ".join(known.name for known in FORMATS)
-    raise NotImported((Place(source.name), f"expected a {expected} (lines of crm and a CIB are for 'configure load')"))
+    raise NotImported(
+        (Place(source.name), f"expected a {expected} (for crm syntax or a CIB, use 'crm configure load')")
+    )

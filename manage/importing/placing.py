@@ -20,7 +20,7 @@ _ASK_S = _PUT_S = 60
 
 def place(copy: WorkingCopy, proposal: Proposal) -> None:
     """Add a proposal's objects atomically, without replacing existing ones. Raises Failure or LanguageError."""
-    entries = parse_text("\n".join(proposal.lines), "what the import made")
+    entries = parse_text("\n".join(proposal.lines), "the generated configuration")
     things = [entry.thing for entry in entries]
     taken = [
         f"  '{thing.id}' is {a_kind(there)}"
@@ -28,7 +28,10 @@ def place(copy: WorkingCopy, proposal: Proposal) -> None:
         if not isinstance(thing, (Properties, Node, Monitor, RawXml)) and (there := copy.find(thing.id)) is not None
     ]
     if taken:
-        text = "nothing was imported: ids are in use. Was it imported before? Else 'configure rename' frees them"
+        text = (
+            "nothing was imported, because these ids are in use. Unless the file was already imported, free "
+            "them with 'crm configure rename OLD NEW'"
+        )
         raise Failure(exit_codes.ERROR, text, tuple(taken))
     load_objects(copy, things, "update", [entry.remarks for entry in entries])
 
@@ -42,7 +45,7 @@ def unmet(requirements: Sequence[Requirement]) -> list[str]:
         tests = (f"{{ {each.test}; }} </dev/null >/dev/null 2>&1 || echo {at} &" for at, each in enumerate(own))
         (ran,) = run_on([node], ["sh"], _ASK_S, "\n".join([f"PATH=$PATH:{SYSTEM_PATH}", *tests, "wait", ""]).encode())
         failed = [own[at].otherwise for at in sorted(int(word) for word in ran.out.split() if word.isdecimal())]
-        for text in [f"it can't be asked what it has: {why(ran)}"] if ran.code else failed:
+        for text in [f"cannot run the preflight checks: {why(ran)}"] if ran.code else failed:
             found.setdefault(text, []).append(node)
     return [f"on {', '.join(dict.fromkeys(nodes))}: {text}" for text, nodes in found.items()]
 
@@ -56,4 +59,6 @@ def put_files(files: Sequence[NodeFile], all_nodes: Sequence[str]) -> None:
         if result.code
     ]
     if failed:
-        raise Failure(exit_codes.ERROR, "nothing was committed: not every node has got its files", tuple(failed))
+        raise Failure(
+            exit_codes.ERROR, "nothing was committed, because files could not be written on some nodes", tuple(failed)
+        )

@@ -39,10 +39,10 @@ class Place(Struct, frozen=True, order=True):
 class Verdict(Enum):
     """How faithfully a setting was imported. The values are the preview's headings, in order."""
 
-    SAME = "The same"
+    SAME = "Unchanged behaviour"
     DIFFERS = "Differs"
-    NO_COUNTERPART = "Has no counterpart, and is left out"
-    TO_DO = "Left to you"
+    NO_COUNTERPART = "Not imported (no equivalent)"
+    TO_DO = "Manual steps"
 
 
 class Remark(Struct, frozen=True):
@@ -86,7 +86,7 @@ class NotImported(Failure):
         if len(lines) == 1:
             super().__init__(exit_codes.DATA_ERROR, f"{lines[0]}; nothing was imported")
         else:
-            super().__init__(exit_codes.DATA_ERROR, f"nothing was imported, for {len(lines)} reasons", lines)
+            super().__init__(exit_codes.DATA_ERROR, f"nothing was imported because of {len(lines)} errors", lines)
 
 
 def account_of(proposal: Proposal) -> str:

@@ -32,7 +32,7 @@ _PREFIXES = {
 }
 
 
-_NEEDS_TYPE = "attr: needs a type: beside it, as in 'type:node attr:uname'"
+_NEEDS_TYPE = "'attr:' must be combined with 'type:', as in 'type:node attr:uname'"
 
 
 class PermissionError_(ValueError):
@@ -81,7 +81,7 @@ def _shortcut_xpath(word: str, place: int) -> str:
     known = (*SHORTCUTS, "xpath", "ref", "type", "attr")
     if name not in SHORTCUTS:
         raise PermissionError_(
-            f"'{name}' is not something that a permission can be about ({', '.join(known)}){did_you_mean(name, known)}",
+            f"'{name}' is not a valid permission target ({', '.join(known)}){did_you_mean(name, known)}",
             place,
         )
     base, further = SHORTCUTS[name]

@@ -24,7 +24,7 @@ def find_agent(text: str) -> AgentSpec:
     if len(parts) == 1:
         return AgentSpec("ocf", _provider_of(parts[0]), parts[0])
     if parts[0] not in KNOWN:
-        raise ValueError(f"'{parts[0]}' is not a class of agents ({', '.join(KNOWN)}){did_you_mean(parts[0], KNOWN)}")
+        raise ValueError(f"'{parts[0]}' is not an agent class ({', '.join(KNOWN)}){did_you_mean(parts[0], KNOWN)}")
     if parts[0] == "ocf":
         if len(parts) > 3:
             raise ValueError(f"'{text}' has too many parts: expected ocf:provider:type")

@@ -57,9 +57,12 @@ def _address(resource: Resource, _service: Sequence[Resource], builder: Proposal
     try:
         address = ipaddress.ip_interface(resource.name)
     except ValueError:
-        raise tag.refusal(f'address="{resource.name}": expected an IP address, with /PREFIX or without') from None
+        raise tag.refusal(f'address="{resource.name}": expected an IP address with an optional /PREFIX') from None
     tag.settle("family")
-    text = f"{tag.place}: {address.ip} answers, so its service still runs somewhere and would run twice"
+    text = (
+        f"{tag.place}: {address.ip} responds to ping, so its service is still running and would run twice. "
+        "Stop the service in the old cluster first"
+    )
     builder.require_locally(f"! ping -n -c 1 -W 1 {shlex.quote(str(address.ip))}", text)
     prefix = str(address.network.prefixlen) if "/" in resource.name else ""
     parameters = {"ip": str(address.ip), "cidr_netmask": prefix, "nic": tag.text("prefer_interface")}
@@ -94,7 +97,7 @@ def _disk_of(resource: Resource) -> str:
 
 def _tell_of_volume(resource: Resource, service: Sequence[Resource], builder: ProposalBuilder) -> None:
     if _VOLUME.fullmatch(device := _disk_of(resource)) and not any(each.tag.name == "lvm" for each in service):
-        text = f"if clvmd has activated {device}, nothing does now: put an LVM-activate before its mount"
+        text = f"if clvmd used to activate {device}, add an LVM-activate resource before the filesystem"
         builder.note(Verdict.TO_DO, resource.tag.place, text)
 
 
@@ -108,7 +111,11 @@ def _cluster_filesystem(resource: Resource, service: Sequence[Resource], builder
     found = _mount(resource, _disk_of(resource), "gfs2")
     found.stays = not resource.tag.flag("force_unmount")
     if resource.tag.choice("fstype", ("gfs", "gfs2"), "gfs2") == "gfs":
-        builder.note(Verdict.TO_DO, resource.tag.place, "Linux mounts no GFS any more: make it GFS2, with gfs2_convert")
+        builder.note(
+            Verdict.TO_DO,
+            resource.tag.place,
+            "Linux no longer supports GFS: convert the filesystem to GFS2 with gfs2_convert",
+        )
         found.is_unfinished = True
     return found
 
@@ -121,7 +128,10 @@ def _network_filesystem(resource: Resource, _service: Sequence[Resource], builde
     else:
         found = _mount(resource, f"{host}:{export}", fstype, "sync,soft,noac")
     if is_masked("options", found.parameters["options"]):
-        text = "options has a password, and is masked above: with credentials=FILE it is in no configuration"
+        text = (
+            "the mount options contain a password, which is masked above: use credentials=FILE to keep it "
+            "out of the CIB"
+        )
         builder.note(Verdict.TO_DO, tag.place, text)
     found.stays = tag.flag("no_unmount")
     return found
@@ -129,7 +139,10 @@ def _network_filesystem(resource: Resource, _service: Sequence[Resource], builde
 
 def _volumes(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     group = resource.tag.needed("vg_name")
-    text = "a volume group is owned by its system id, not by tags or clvmd: see lvmsystemid(7)"
+    text = (
+        "set up LVM system IDs, which now control the ownership of a volume group instead of tags or clvmd; "
+        "see lvmsystemid(7)"
+    )
     builder.note(Verdict.TO_DO, resource.tag.place, text)
     parameters = {"vgname": group, "lvname": resource.tag.text("lv_name"), "vg_access_mode": "system_id"}
     return Counterpart("ocf:heartbeat:LVM-activate", parameters, f"the volume group {group}", holds_data=True)
@@ -137,7 +150,7 @@ def _volumes(resource: Resource, _service: Sequence[Resource], builder: Proposal
 
 def _script(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     path = PurePosixPath(resource.tag.needed("file"))
-    text = "'status' of a script is asked on every node, and has to exit with 3 where its service does not run"
+    text = "a script's 'status' action runs on every node, and must exit with status 3 if the service is stopped"
     builder.note(Verdict.DIFFERS, resource.tag.place, text)
     if str(path.parent) in _INIT_DIRECTORIES and re.fullmatch(r"\w[\w.@-]*", path.name, re.ASCII):
         agent = f"service:{path.name}"
@@ -145,7 +158,9 @@ def _script(resource: Resource, _service: Sequence[Resource], builder: ProposalB
         # Derive the name from the full path, to avoid a conflict with a package's init script.
         name = re.sub(r"[^A-Za-z0-9_.]+", "-", str(path)).strip("-.") or "script"
         builder.note(
-            Verdict.TO_DO, resource.tag.place, f"first, on every node: ln -s {quote(str(path))} /etc/init.d/{name}"
+            Verdict.TO_DO,
+            resource.tag.place,
+            f"first run this on every node: ln -s {quote(str(path))} /etc/init.d/{name}",
         )
         agent = f"lsb:{name}"
     return Counterpart(agent, {}, f"the script {agent.partition(':')[2]}", is_per_node=True, timeout_s=300)
@@ -163,10 +178,16 @@ def _nfs_client(resource: Resource, _service: Sequence[Resource], builder: Propo
     if not fsid:
         fsid = str(zlib.crc32(directory.encode()) % 2**31 + 1)
         builder.note(
-            Verdict.DIFFERS, resource.use.place, "an export without fsid gets one: its clients have to mount anew"
+            Verdict.DIFFERS,
+            resource.use.place,
+            "an fsid was generated for an export that had none, so its clients must remount it",
         )
     if not resource.is_below("nfsserver"):
-        builder.note(Verdict.TO_DO, resource.use.place, "an export needs the NFS server running on every node")
+        builder.note(
+            Verdict.TO_DO,
+            resource.use.place,
+            "start the NFS server on every node, because this export is not inside an <nfsserver>",
+        )
     parameters = {
         "clientspec": tag.needed("target"),
         "directory": directory,
@@ -179,7 +200,7 @@ def _nfs_client(resource: Resource, _service: Sequence[Resource], builder: Propo
 def _exported(resource: Resource) -> str:
     if directory := resource.inherited("path", "mountpoint"):
         return str(PurePosixPath(directory))
-    raise resource.use.refusal("expected the attribute path, or an <fs> around it")
+    raise resource.use.refusal("expected the attribute path or an enclosing <fs>")
 
 
 def _apache(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
@@ -187,7 +208,9 @@ def _apache(resource: Resource, _service: Sequence[Resource], builder: ProposalB
     root = tag.text("server_root", "/etc/httpd")
     file = str(PurePosixPath(root, tag.text("config_file", "conf/httpd.conf")))
     builder.note(
-        Verdict.DIFFERS, tag.place, f"{file} is used as it is: its Listen lines do not get the service's addresses"
+        Verdict.DIFFERS,
+        tag.place,
+        f"{file} is used unchanged: its Listen lines are no longer set to the service's addresses",
     )
     options = f"-D{quote(resource.name)} -d {quote(root)} {tag.text('httpd_options')}".strip()
     parameters = {"configfile": file, "httpd": tag.text("httpd"), "options": options}
@@ -204,7 +227,9 @@ def _mysql(resource: Resource, service: Sequence[Resource], builder: ProposalBui
     found = Counterpart("ocf:heartbeat:mysql", parameters, f"the database of {file}", True, timeout_s=300)
     if not any(each.tag.values.get("mountpoint", "").rstrip("/") == _MYSQL_DATA for each in service):
         builder.note(
-            Verdict.TO_DO, tag.place, f"the agent takes {_MYSQL_DATA} whatever {file} says: set its parameter datadir"
+            Verdict.TO_DO,
+            tag.place,
+            f"set the resource's datadir parameter: the agent uses {_MYSQL_DATA} regardless of {file}",
         )
         found.is_unfinished = True
     return found
@@ -217,7 +242,9 @@ def _postgres(resource: Resource, _service: Sequence[Resource], builder: Proposa
     named = re.search(r"(?<!\S)-D\s*(\S+)", options)
     data = named[1] if named else str(PurePosixPath(file).parent)
     builder.note(
-        Verdict.DIFFERS, tag.place, f"{file} is used as it is: listen_addresses does not get the service's addresses"
+        Verdict.DIFFERS,
+        tag.place,
+        f"{file} is used unchanged: listen_addresses is no longer set to the service's addresses",
     )
     parameters = {
         "config": file,
@@ -230,7 +257,10 @@ def _postgres(resource: Resource, _service: Sequence[Resource], builder: Proposa
 
 def _drbd(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     name = resource.tag.needed("resource")
-    text = "the cluster brings DRBD up, on two nodes: no unit or script may. 'crm script show drbd' has its handlers"
+    text = (
+        "disable any unit or script that starts DRBD, because the cluster now starts it on two nodes. For "
+        "the required fencing handlers, run 'crm script show drbd'"
+    )
     builder.note(Verdict.TO_DO, resource.tag.place, text)
     more = ["promote timeout=90s", "demote timeout=90s", "monitor interval=29s role=Promoted timeout=60s"]
     parameters = {"drbd_resource": name}
@@ -243,7 +273,7 @@ def _guest(resource: Resource, _service: Sequence[Resource], builder: ProposalBu
     directory = tag.text("path", "/etc/libvirt/qemu").split(":")[0]
     file = tag.text("xmlfile", str(PurePosixPath(directory, f"{resource.name}.xml")))
     if "xmlfile" not in tag.values:
-        builder.note(Verdict.TO_DO, tag.place, f"every node needs libvirt's description of the guest as {file}")
+        builder.note(Verdict.TO_DO, tag.place, f"save the guest's libvirt XML as {file} on every node")
     if tag.choice("migrate", ("live", "pause"), "live") == "pause":
         builder.note(Verdict.DIFFERS, tag.place, "a guest is not paused while it migrates")
     tag.settle("use_virsh")

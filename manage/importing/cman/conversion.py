@@ -118,7 +118,7 @@ def by_name(tags: Iterable[Tag]) -> dict[str, Tag]:
     for tag in tags:
         name = tag.needed("name")
         if (first := found.setdefault(name.lower(), tag)) is not tag:
-            raise tag.refusal(f"the name '{name}' is that of line {first.place.line} already")
+            raise tag.refusal(f"the name '{name}' is already used on line {first.place.line}")
     return found
 
 
@@ -127,7 +127,7 @@ def tell_of_unused(definitions: Iterable[Tag], builder: ProposalBuilder) -> None
     for tag in definitions:
         if not tag.is_named:
             tag.settle()
-            builder.note(Verdict.NO_COUNTERPART, tag.place, f"a <{tag.name}> that nothing uses")
+            builder.note(Verdict.NO_COUNTERPART, tag.place, f"an unused <{tag.name}>")
 
 
 def pairs(keyword: str, values: Mapping[str, str]) -> str:

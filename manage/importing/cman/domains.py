@@ -62,7 +62,11 @@ class Domains:
         for written, member in by_name(tag.below("failoverdomainnode")).items():
             priority = member.number("priority")
             if written not in self._nodes:
-                self._builder.note(Verdict.SAME, member.place, f"'{written}' is no <clusternode>, and so of no domain")
+                self._builder.note(
+                    Verdict.SAME,
+                    member.place,
+                    f"'{written}' is not a <clusternode> and is ignored in the failover domain",
+                )
                 continue
             valid = priority if 0 < priority <= _LAST_PRIORITY else self._no_priority
             priorities[self._nodes[written]] = valid * is_ordered
@@ -78,4 +82,4 @@ def _in_words(domain: Domain) -> str:
     ranks = sorted(set(domain.ranks.values()), reverse=True)
     order = ", then ".join(" or ".join(node for node, its in domain.ranks.items() if its == rank) for rank in ranks)
     back = ("; with failback" if domain.fails_back else "; without failback") * (len(ranks) > 1)
-    return f"{order or 'none of its own'}, {'and no other node' if domain.is_restricted else 'else any node'}{back}"
+    return f"{order or 'no members'}, {'and no other node' if domain.is_restricted else 'otherwise any node'}{back}"

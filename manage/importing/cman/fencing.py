@@ -74,7 +74,10 @@ def convert_fencing(cluster: Tag, nodes: dict[str, str], copy: WorkingCopy, buil
     if there := [device.id for device in fencing_devices(copy.document) if device.id not in sbd]:
         for tag in (*known.values(), *(each for node in tags for each in node.children if "fence" in each.name)):
             tag.settle()
-        text = f"the cluster has fence devices ({', '.join(there)}) and keeps them: those of the file are not taken"
+        text = (
+            "the fence devices in the file are not imported, because the cluster already has its own "
+            f"({', '.join(there)})"
+        )
         builder.note(Verdict.DIFFERS, None, text)
         return is_on
     devices: dict[object, list[_Device]] = {}
@@ -83,9 +86,11 @@ def convert_fencing(cluster: Tag, nodes: dict[str, str], copy: WorkingCopy, buil
         node = nodes[tag.needed("name").lower()]
         methods = [uses for method in tag.below("fence", "method") if (uses := _method(method, known, builder))]
         if not methods and not sbd:
-            advice = "with fencing on, what a lost node ran waits for 'stonith_admin --confirm'"
+            advice = "with fencing enabled, its resources do not fail over until you confirm that it is down"
             builder.note(
-                Verdict.TO_DO, tag.place, f"a node has no fence device: {advice}. See 'crm cluster fence-setup'"
+                Verdict.TO_DO,
+                tag.place,
+                f"a node has no fence device: {advice}. Add a device: run 'crm cluster fence-setup'",
             )
             continue
         unfencing = _unfencing(tag, {use.name for uses in methods for use in uses})
@@ -114,11 +119,17 @@ def _tell_of_daemon(tag: Tag, builder: ProposalBuilder) -> None:
         # Not converted to a delay on all devices, which would replace the fencing delay that decides a two-node fence
         # race.
         builder.note(
-            Verdict.DIFFERS, tag.place, "a lost node is fenced at once; fence_kdump as first level waits for its dump"
+            Verdict.DIFFERS,
+            tag.place,
+            "post_fail_delay is ignored and a lost node is fenced immediately. To wait for a crash "
+            "dump, use fence_kdump as the first level",
         )
     if tag.flag("clean_start"):
         builder.note(
-            Verdict.DIFFERS, tag.place, "a node that does not come up with the others is fenced: it may still run"
+            Verdict.DIFFERS,
+            tag.place,
+            "clean_start is ignored: a node that is missing at cluster startup is fenced, because it "
+            "may still run resources",
         )
 
 
@@ -131,7 +142,10 @@ def _method(method: Tag, known: dict[str, Tag], builder: ProposalBuilder) -> lis
     uses = [_use(tag, known) for tag in method.below("device")]
     if any(use.agent in _BY_HAND for use in uses):
         builder.note(
-            Verdict.DIFFERS, method.place, "fencing by hand needs no device: it is 'stonith_admin --confirm=NODE'"
+            Verdict.DIFFERS,
+            method.place,
+            "manual fencing needs no device. Verify that the node is powered off, or data can be "
+            "corrupted, and then run 'stonith_admin --confirm=NODE'",
         )
         return []
     switching = {(use.name, use.plug): use for use in uses if use.action != "on"}
@@ -139,7 +153,7 @@ def _method(method: Tag, known: dict[str, Tag], builder: ProposalBuilder) -> lis
         if use.action == "on" and (use.name, use.plug) in switching:
             switching[use.name, use.plug].action = "reboot"
         elif use.action == "on":
-            builder.note(Verdict.NO_COUNTERPART, use.tag.place, "a device that is only switched on")
+            builder.note(Verdict.NO_COUNTERPART, use.tag.place, "a fence device entry whose only action is 'on'")
     return list(switching.values())
 
 
@@ -150,14 +164,17 @@ def _use(tag: Tag, known: dict[str, Tag]) -> _Use:
     device.is_named = True
     agent = PurePath(device.needed("agent")).name
     if agent == "fence_pcmk":
-        raise device.refusal("with fence_pcmk all is in Pacemaker's CIB: 'crm configure load xml' takes that")
+        raise device.refusal(
+            "this cluster uses fence_pcmk, so its configuration is in Pacemaker's CIB: load that with 'crm "
+            "configure load xml update FILE'"
+        )
     if not agent.startswith("fence_") or not is_name(agent):
         raise device.refusal(f'agent="{agent}": expected a fence agent, whose name begins with fence_')
     given: dict[str, Tag] = {}
     for source in (device, tag):
         for name in filter(is_name, source.values):
             if name != "name" and given.setdefault(name, source).text(name) != source.text(name):
-                raise tag.refusal(f"{name} has another value in line {device.place.line}: take one of them out")
+                raise tag.refusal(f"{name} has a different value on line {device.place.line}: remove one of the two")
     values = {name: source.text(name) for name, source in given.items()}
     word = "action" if "action" in given else "option"
     action = _ACTIONS[given.get(word, tag).choice(word, tuple(_ACTIONS), "reboot")]
@@ -192,9 +209,11 @@ def _bring_up_to_date(use: _Use, builder: ProposalBuilder) -> None:
         for name in former:
             if name not in known and _RENAMED[name] in known:
                 parameters.setdefault(_RENAMED[name], parameters.pop(name))
-                builder.note(Verdict.SAME, use.tag.place, f"{name} of {use.agent} is called {_RENAMED[name]} today")
+                builder.note(
+                    Verdict.SAME, use.tag.place, f"the {use.agent} parameter {name} is now called {_RENAMED[name]}"
+                )
     if ("ssl" in parameters or use.agent in _ALWAYS_TLS) and not parameters.keys() & {"ssl_secure", "ssl_insecure"}:
-        text = f"today's {use.agent} checks the device's certificate: have every node trust it, or set ssl_insecure=1"
+        text = f"{use.agent} now verifies the device's certificate: make every node trust it, or set ssl_insecure=1"
         builder.note(Verdict.TO_DO, use.tag.place, text)
 
 
@@ -203,7 +222,10 @@ def _allow_its_time(use: _Use, timeout_s: int, builder: ProposalBuilder) -> None
         for action in ("reboot", "off", "on"):
             use.parameters.setdefault(f"pcmk_{action}_timeout", f"{use.longest_s}s")
         builder.note(
-            Verdict.DIFFERS, use.tag.place, f"{use.name} has {use.longest_s} s for its waits; fenced set no limit"
+            Verdict.DIFFERS,
+            use.tag.place,
+            f"{use.name} gets a timeout of {use.longest_s} s to cover its configured waits; cman's "
+            "fenced had no timeout",
         )
 
 
@@ -215,7 +237,7 @@ def _parameter_names(agent: str) -> set[str]:
 def _tell_of_other_name(use: _Use, node: str, builder: ProposalBuilder) -> None:
     if (name := use.tag.values.get("nodename", node)).lower().partition(".")[0] != node.lower().partition(".")[0]:
         builder.note(
-            Verdict.TO_DO, use.tag.place, f"{use.agent} is told its node's own name, and not {name}: try it out"
+            Verdict.TO_DO, use.tag.place, f"test {use.agent}: it now receives the cluster node name instead of {name}"
         )
 
 
@@ -223,7 +245,10 @@ def _complete_reservation(use: _Use, node_number: int, builder: ProposalBuilder)
     """Supply the fence_scsi key that cman provided, and ask the user for the disk list that clvmd provided."""
     use.parameters.setdefault("key", f"{node_number:x}")
     if "devices" not in use.parameters:
-        text = "fence_scsi took the disks of all clustered volume groups: name them in its parameter devices"
+        text = (
+            "list the shared disks in the 'devices' parameter of fence_scsi, which previously used the "
+            "disks of all clustered volume groups"
+        )
         builder.note(Verdict.TO_DO, use.tag.place, text)
 
 
@@ -268,10 +293,16 @@ def _write(
         builder.lines.append(f"fencing_topology {' '.join(words)}")
         if last:
             builder.note(
-                Verdict.SAME, None, f"{' and '.join(last)} comes last, where no method of a node has succeeded"
+                Verdict.SAME,
+                None,
+                f"{' and '.join(last)} is used as the last fencing level, if all of a node's fence methods fail",
             )
-        builder.note(Verdict.SAME, None, "a node's methods are tried in turn, and all devices of one have to succeed")
+        builder.note(
+            Verdict.SAME, None, "a node's fence methods are tried in order, and all devices in a method must succeed"
+        )
     if devices:
         builder.note(
-            Verdict.TO_DO, None, "'crm cluster fence-test' asks the devices, whose agents are newer than cman's"
+            Verdict.TO_DO,
+            None,
+            "test the fence devices, because their agents are newer than cman's: run 'crm cluster fence-test'",
         )

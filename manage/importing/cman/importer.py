@@ -37,12 +37,14 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
     services: list[str] = []
     for manager in cluster.below("rm"):
         if manager.flag("disabled"):
-            raise manager.refusal("disabled: rgmanager has run nothing here")
+            raise manager.refusal("rgmanager is disabled in this file, so its services were not in use")
         services += convert_services(manager, nodes, is_fenced, copy, builder)
     for tag in cluster.below("quorumd"):
         convert_quorum_disk(tag, len(nodes), services, bool(sbd_devices(copy)), builder)
     if not builder.lines:
-        raise cluster.refusal("no <service>, <vm> or fence device to take over; nodes come by 'crm cluster join'")
+        raise cluster.refusal(
+            "there is no <service>, <vm> or fence device to import. To add nodes, use 'crm cluster join'"
+        )
     builder.remarks += cluster.left_out()
     return builder.proposal()
 
@@ -51,7 +53,7 @@ def _read(sources: Sequence[Source]) -> Tag:
     first = sources[0]
     for other in sources:
         if other.data != first.data:
-            text = f"it differs from {first.name}, and a cluster has one: name that with the highest config_version"
+            text = f"the file differs from {first.name}: import only the cluster.conf with the highest config_version"
             raise NotImported((Place(other.name), text))
     try:
         cluster = Tag(parse(first.data, first.name, _MOST_BYTES), first.name)

@@ -24,7 +24,9 @@ def node_names(cluster: Tag, members: Sequence[str]) -> dict[str, str]:
     found = {name: whole.get(name) or (short.get(_short(name), "") if is_clear else "") for name in tags}
     strangers = [member for member in members if member not in found.values()]
     if strangers and (missing := [tags[name] for name in tags if not found[name]]):
-        advice = f"if it is {' or '.join(strangers)}, write that in its place here and in the failover domains"
+        advice = (
+            f"if this node is now called {' or '.join(strangers)}, change its name here and in the failover domains"
+        )
         raise NotImported(*((tag.place, f"the cluster has no node '{tag.text('name')}': {advice}") for tag in missing))
     shorten = is_clear and any(member and "." not in member and "." in name for name, member in found.items())
     return {name: found[name] or (_short(name) if shorten else tag.needed("name")) for name, tag in tags.items()}
@@ -42,20 +44,29 @@ def tell_of_membership(cluster: Tag, nodes: dict[str, str], members: Sequence[st
         tag.settle("nodeid", *(["votes"] if tag.values.get("votes") == "1" else []))
         if members and here not in members:
             builder.note(
-                Verdict.TO_DO, tag.place, f"{here} is no node yet, and has to join under this name: 'crm cluster add'"
+                Verdict.TO_DO,
+                tag.place,
+                f"{here} is not a cluster node yet and must join under this name: run 'crm cluster add {here}'",
             )
         for other in tag.below("altname"):
             other.settle()
-            builder.note(Verdict.TO_DO, other.place, "a second ring is a second link in ha.cf")
+            builder.note(Verdict.TO_DO, other.place, "add a second link to ha.cf to replace the redundant ring")
     for tag in cluster.below("cman"):
         expected = tag.number("expected_votes")
         if tag.flag("two_node"):
-            builder.note(Verdict.SAME, tag.place, "one of two nodes goes on alone, once it has fenced the other")
+            builder.note(
+                Verdict.SAME, tag.place, "in a two-node cluster, one node continues alone after it has fenced the other"
+            )
         elif 0 < expected < len(nodes):
             builder.note(
-                Verdict.DIFFERS, tag.place, "expected_votes: also at its start a cluster needs most of its nodes"
+                Verdict.DIFFERS,
+                tag.place,
+                "expected_votes is ignored: the cluster needs a majority of its nodes, even at startup",
             )
     for tag in cluster.below("totem"):
         if token_ms := tag.number("token"):
-            text = f"a node was lost after {token_ms / 1000:g} s: that is deadtime in ha.cf, see 'crm cluster timing'"
+            text = (
+                f"the token timeout was {token_ms / 1000:g} s. Check its equivalent, deadtime in ha.cf: run "
+                "'crm cluster timing'"
+            )
             builder.note(Verdict.TO_DO, tag.place, text)

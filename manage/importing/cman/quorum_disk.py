@@ -24,7 +24,7 @@ _HEURISTICS_MAX = 10
 _PING_OPTIONS_WITH_VALUE = ("-c", "-t", "-w", "-W", "-I", "-i", "-s")
 _CYCLES, _HEURISTIC_INTERVAL_S = 10, 2
 """The defaults for the quorum disk's `tko` and a heuristic's `interval`."""
-_RESTART = "'systemctl restart heartbeat' on one node after the other"
+_RESTART = "run 'systemctl restart heartbeat' on one node at a time"
 
 
 def convert_quorum_disk(
@@ -34,27 +34,34 @@ def convert_quorum_disk(
     heuristics = tag.below("heuristic")
     if node_count <= _TWO_NODES:
         text = (
-            "for the vote of the quorum disk take a third machine with Pacekeeper's package as arbiter (on Corosync: "
-            "corosync-qdevice): 'scp /etc/ha.d/authkeys NAME:/etc/ha.d/', there 'heartbeat arbiter --enable', then "
-            f"'arbiter NAME ADDRESS' in ha.cf of both nodes, and {_RESTART}"
+            "replace the quorum disk's vote with an arbiter (on Corosync, use corosync-qdevice). "
+            "Install Pacekeeper on a third machine, copy the key with 'scp /etc/ha.d/authkeys "
+            "NAME:/etc/ha.d/', and run 'heartbeat arbiter --enable' there. Then add 'arbiter NAME "
+            f"ADDRESS' to ha.cf on both nodes, and {_RESTART}"
         )
         builder.note(Verdict.TO_DO, tag.place, text)
         for heuristic in heuristics:
             if address := _pinged(heuristic.text("program")):
-                text = f"without an arbiter, 'ping {address}' in ha.cf of both nodes tells which one is cut off"
-                builder.note(Verdict.TO_DO, heuristic.place, f"{text}, after 'heartbeat reload' on each")
+                text = (
+                    f"if you have no arbiter, add 'ping {address}' to ha.cf on both nodes to detect which "
+                    "node is isolated"
+                )
+                builder.note(Verdict.TO_DO, heuristic.place, f"{text}, and run 'heartbeat reload' on each")
     else:
-        text = "the votes of the quorum disk: services run only while more than half of the nodes are together"
+        text = "the quorum disk's votes: services run only in a partition with more than half of the nodes"
         builder.note(Verdict.NO_COUNTERPART, tag.place, text)
     if has_sbd:
-        builder.note(Verdict.SAME, tag.place, "a node resets itself when it is told so on a disk: by the cluster's sbd")
+        builder.note(
+            Verdict.SAME, tag.place, "the cluster's existing SBD fencing replaces node eviction through the quorum disk"
+        )
     else:
         disk = quote(tag.text("device", "DISK") if "label" not in tag.values else "DISK")
         text = (
-            "for the reset of a node that is told so on the quorum disk take sbd ('crm script show sbd' has what it "
-            f"needs), once qdiskd has ended: 'crm sbd device add {disk}', which overwrites it, {_RESTART}, and "
-            f"'crm script run sbd devices={disk}'. Done before the import, it becomes each node's last level; "
-            "after it, a node that has levels uses sbd only once you have added it to fencing_topology"
+            "replace node eviction through the quorum disk with SBD; see 'crm script show sbd' for its "
+            "requirements. This overwrites the disk, so stop qdiskd first. Run 'crm sbd device add "
+            f"{disk}', {_RESTART}, and run 'crm script run sbd devices={disk}'. If you do this before "
+            "the import, SBD becomes each node's last fencing level. Otherwise, add it to "
+            "fencing_topology for each node that has levels"
         )
         builder.note(Verdict.TO_DO, tag.place, text)
     if heuristics and tag.flag("reboot", default=True) and services:
@@ -62,7 +69,9 @@ def convert_quorum_disk(
     else:
         for heuristic in heuristics:
             builder.note(
-                Verdict.NO_COUNTERPART, heuristic.place, "a heuristic that only takes the disk's votes from its node"
+                Verdict.NO_COUNTERPART,
+                heuristic.place,
+                "a heuristic whose failure only removes the quorum disk's votes from its node",
             )
     tag.settle()
 
@@ -75,7 +84,7 @@ def _convert_heuristics(tag: Tag, heuristics: list[Tag], services: Sequence[str]
     total = sum(scores.values())
     least = tag.number("min_score") if tag.number("min_score") > 0 else (total + 1) // 2
     if least > total:
-        raise tag.refusal(f'min_score="{least}": expected at most {total}, which all heuristics have together')
+        raise tag.refusal(f'min_score="{least}": expected at most {total}, the sum of all heuristic scores')
     spare = total - least
     fatal = [
         names
@@ -87,7 +96,9 @@ def _convert_heuristics(tag: Tag, heuristics: list[Tag], services: Sequence[str]
     rules = " ".join("rule -inf: " + " and ".join(f"{name} ne 1" for name in names) for names in fatal)
     subject = services[0] if len(services) == 1 else f"{{ {' '.join(services)} }}"
     builder.lines.append(f"location {builder.new_id('where-heuristics-pass')} {subject} {rules}")
-    builder.note(Verdict.SAME, tag.place, f"services run only where the heuristics score {least} of {total}")
+    builder.note(
+        Verdict.SAME, tag.place, f"services run only on nodes whose heuristics score at least {least} of {total}"
+    )
     builder.note(Verdict.DIFFERS, tag.place, "a node whose heuristics fail stops its services, and is not rebooted")
 
 
@@ -110,7 +121,8 @@ def _check(heuristic: Tag, patience_s: int, builder: ProposalBuilder) -> str:
     ]
     if first := re.match(r"[\w/.+-]+(?!\S)", program):
         builder.require_locally(
-            f"command -v {first[0]}", f"{heuristic.place}: there is no {first[0]}, so no service would run"
+            f"command -v {first[0]}",
+            f"{heuristic.place}: the heuristic program {first[0]} is not installed, so no service would run",
         )
     return name
 

@@ -33,26 +33,36 @@ def recovery_of(head: Resource, service: Resource, fails_back: bool, builder: Pr
         return _of_subtree(head, policy, builder)
     if policy == "restart-disable":
         builder.note(
-            Verdict.DIFFERS, tag.place, "restart-disable: restarts have no limit; a start that fails stops the resource"
+            Verdict.DIFFERS,
+            tag.place,
+            "recovery=restart-disable: restarts are unlimited, and a failed start leaves the resource stopped",
         )
         return Recovery(stops_after="start")
     restarts, expiry_s = tag.number("max_restarts"), tag.seconds("restart_expire_time")
     if policy == "disable":
-        text = "disable: what has failed and all after it is stopped, until 'crm resource cleanup'; the rest stays"
+        text = (
+            "recovery=disable: only the failed resource and the later group members stop, until you run "
+            "'crm resource cleanup'"
+        )
         builder.note(Verdict.DIFFERS, tag.place, text)
         return Recovery(stops_after="monitor")
     if policy == "relocate":
         ban_s = _BAN_WITH_FAILBACK_S if fails_back else _BAN_S
-        then = "goes back to it" if fails_back else "may use it again"
-        text = f"relocate: a service leaves the node at its first failure, and {then} {ban_s} s later"
+        then = "fails back to it" if fails_back else "may use it again"
+        text = f"recovery=relocate: a service leaves the node at its first failure, and {then} {ban_s} s later"
         builder.note(Verdict.DIFFERS, tag.place, text)
         return Recovery(_limit(0, ban_s))
-    text = "restart: only what has failed and all after it restarts; a node where a start fails is avoided"
-    builder.note(Verdict.DIFFERS, tag.place, f"{text} until 'crm resource cleanup' or failure-timeout")
+    text = (
+        "recovery=restart: only the failed resource and the later group members restart. After a failed "
+        "start, the node is avoided"
+    )
+    builder.note(Verdict.DIFFERS, tag.place, f"{text} until you run 'crm resource cleanup' or failure-timeout expires")
     if restarts <= 0:
         return Recovery()
     builder.note(
-        Verdict.DIFFERS, tag.place, "max_restarts counts for each resource, and expires after its last failure"
+        Verdict.DIFFERS,
+        tag.place,
+        "max_restarts applies to each resource separately, and the expiry time is measured from its last failure",
     )
     return Recovery(_limit(restarts, expiry_s))
 
@@ -60,9 +70,7 @@ def recovery_of(head: Resource, service: Resource, fails_back: bool, builder: Pr
 def _of_subtree(head: Resource, policy: str, builder: ProposalBuilder) -> Recovery:
     use = head.use
     if head.subtree == "independent":
-        builder.note(
-            Verdict.SAME, use.place, "an independent subtree is restarted by itself, and moves with its service"
-        )
+        builder.note(Verdict.SAME, use.place, "an independent subtree restarts separately, and moves with its service")
         if policy != "relocate":
             return Recovery()
     restarts, expiry_s = use.number("__max_restarts"), use.seconds("__restart_expire_time")
@@ -72,7 +80,7 @@ def _of_subtree(head: Resource, policy: str, builder: ProposalBuilder) -> Recove
     builder.note(
         Verdict.SAME,
         use.place,
-        "a non-critical subtree that has used up its restarts is stopped, and its service stays",
+        "a non-critical subtree that reaches its restart limit is stopped, and the rest of its service keeps running",
     )
     if limit:
         builder.note(Verdict.DIFFERS, use.place, "a non-critical subtree is tried again after __restart_expire_time")
@@ -101,19 +109,24 @@ def operations_of(
                 timeouts[name] = given_s
     if not is_enforced:
         builder.note(
-            Verdict.DIFFERS, None, "every timeout counts, while rgmanager waited for ever: look at those above"
+            Verdict.DIFFERS,
+            None,
+            "operation timeouts are enforced, whereas rgmanager waited indefinitely: review the timeouts above",
         )
     more = {"start": "", "stop": "", "monitor": f" interval={interval_s}s{role}"}
     if recovery.stops_after:
         more[recovery.stops_after] += " on-fail=stop"
     is_hard = resource.service.tag.flag("hardrecovery")
     if resource.tag.flag("self_fence"):
-        builder.note(Verdict.SAME, resource.tag.place, "self_fence: a stop that fails has the node fenced")
+        builder.note(Verdict.SAME, resource.tag.place, "self_fence: the node is fenced if a stop fails")
     elif is_hard:
-        builder.note(Verdict.SAME, resource.service.tag.place, "hardrecovery: a stop that fails has the node fenced")
+        builder.note(Verdict.SAME, resource.service.tag.place, "hardrecovery: the node is fenced if a stop fails")
     else:
         more["stop"] = " on-fail=block"
-        text = "a stop that fails leaves the service to a person; without on-fail=block its node would be fenced"
+        text = (
+            "a failed stop blocks the service until an administrator intervenes. To fence the node instead, "
+            "remove on-fail=block"
+        )
         builder.note(Verdict.SAME, None, text)
     if not interval_s:
         del timeouts["monitor"]

@@ -52,7 +52,9 @@ def convert_services(
     services: dict[str, _Service] = {}
     for root, *_ in trees:
         if (name := f"{root.tag.name}:{root.name}") in services:
-            raise root.use.refusal(f"'{root.name}' is that of line {services[name].root.use.place.line} already")
+            raise root.use.refusal(
+                f"the name '{root.name}' is already used on line {services[name].root.use.place.line}"
+            )
         services[name] = _Service(root, builder.new_id(root.name), domains.of(root.tag))
     for service, tree in zip(services.values(), trees, strict=True):
         _find_members(service, tree, builder)
@@ -66,9 +68,14 @@ def convert_services(
     tell_of_unused([*definitions.values(), *domains.tags.values()], builder)
     if services:
         builder.note(
-            Verdict.TO_DO, None, "before this is committed, stop rgmanager everywhere: or its services run twice"
+            Verdict.TO_DO,
+            None,
+            "stop rgmanager on all nodes before you commit. Otherwise its services run twice, which can corrupt data",
         )
-        builder.require_locally("! grep -Eqsx 'rgmanager|clurgmgrd' /proc/[0-9]*/comm", "rgmanager still runs")
+        builder.require_locally(
+            "! grep -Eqsx 'rgmanager|clurgmgrd' /proc/[0-9]*/comm",
+            "rgmanager is still running: stop it on all nodes first",
+        )
     return [service.id for service in services.values()]
 
 
@@ -81,17 +88,27 @@ def _hold_back(services: list[_Service], is_fenced: bool, builder: ProposalBuild
             # device.
             service.members.remove(member)
             member.resource.tag.settle("name")
-            text = "the script drbd is left out, since the cluster brings DRBD up: add the devices that no <drbd> names"
+            text = (
+                "the drbd script is not imported, because the cluster starts DRBD itself: add a resource "
+                "for each DRBD device that has no <drbd> element"
+            )
             builder.note(Verdict.TO_DO, member.resource.use.place, text)
             service.is_unfinished |= bool(service.members)
         if not is_fenced and any(member.counterpart.holds_data for member in service.members):
-            text = "fencing is off, so that two nodes could write to its data, which cman never let happen"
+            text = (
+                "fencing is disabled, so unlike with cman, two nodes could write to this service's data and corrupt it"
+            )
             builder.note(
-                Verdict.TO_DO, service.root.use.place, f"{text}: 'crm cluster fence-setup' before you start it"
+                Verdict.TO_DO,
+                service.root.use.place,
+                f"{text}. Run 'crm cluster fence-setup' before you start the service",
             )
             service.is_unfinished = True
         elif not is_fenced:
-            text = "fencing is off: nodes that don't hear each other may both run it, while cman waited"
+            text = (
+                "fencing is disabled, so this service can run on both sides of a network partition (split "
+                "brain). cman waited for fencing"
+            )
             builder.note(Verdict.DIFFERS, service.root.use.place, text)
 
 
@@ -109,7 +126,11 @@ def _find_members(service: _Service, tree: list[Resource], builder: ProposalBuil
             resource.tag.settle("name")
         elif resource.parent is not None:
             resource.tag.settle("ref", *resource.tag.values)
-            builder.note(Verdict.NO_COUNTERPART, resource.use.place, f"<{kind}>: add a resource for it to {service.id}")
+            builder.note(
+                Verdict.NO_COUNTERPART,
+                resource.use.place,
+                f"<{kind}>: add an equivalent resource to {service.id} manually",
+            )
             service.is_unfinished = True
 
 
@@ -127,9 +148,11 @@ def _holders(services: list[_Service]) -> dict[str, list[tuple[_Service, _Member
             others = holders.setdefault(found.claim, [])
             for other, its in () if found.is_shared else others:
                 if not (found.is_per_node and _are_apart(service, other)):
-                    way = "; restricted domains without a common node would do" if found.is_per_node else ""
-                    where = f"'{other.root.name}' as well (line {its.resource.use.place.line})"
-                    raise member.resource.use.refusal(f"{found.claim} is in {where}: expected it in one service{way}")
+                    way = ", or give the services restricted domains without a common node" if found.is_per_node else ""
+                    where = f"'{other.root.name}' (line {its.resource.use.place.line})"
+                    raise member.resource.use.refusal(
+                        f"{found.claim} is also in {where}: use it in only one service{way}"
+                    )
                 service.has_twin = other.has_twin = True
             others.append((service, member))
     return holders
@@ -166,12 +189,20 @@ def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], builder: 
             for service, member in its:
                 service.has_twin |= len(users) > 1
                 if member.counterpart.stays:
-                    builder.note(Verdict.DIFFERS, member.resource.tag.place, "this is unmounted when its service stops")
+                    builder.note(
+                        Verdict.DIFFERS,
+                        member.resource.tag.place,
+                        "this filesystem is now unmounted when its service stops",
+                    )
             continue
         cloned.add(mount.counterpart.claim)
         if inner:
-            text = f"this shared mount now comes before the <{inner.tag.name}> of line {inner.use.place.line}"
-            builder.note(Verdict.TO_DO, mount.resource.tag.place, f"{text}: see that it does without, on all its nodes")
+            text = f"this shared mount now starts before the <{inner.tag.name}> on line {inner.use.place.line}"
+            builder.note(
+                Verdict.TO_DO,
+                mount.resource.tag.place,
+                f"{text}: make sure that it does not depend on that resource on any node",
+            )
             for service in users:
                 service.is_unfinished = True
     return cloned
@@ -180,8 +211,12 @@ def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], builder: 
 def _tell_of_overtaken(drbd: _Member, service: _Service, builder: ProposalBuilder) -> None:
     for each in service.members[: service.members.index(drbd)]:
         if (kind := each.resource.tag.name) != "drbd":
-            text = f"DRBD now comes before the <{kind}> of line {each.resource.use.place.line}"
-            builder.note(Verdict.TO_DO, drbd.resource.use.place, f"{text}: see that it does without, on both its nodes")
+            text = f"DRBD now starts before the <{kind}> on line {each.resource.use.place.line}"
+            builder.note(
+                Verdict.TO_DO,
+                drbd.resource.use.place,
+                f"{text}: make sure that it does not depend on that resource on either node",
+            )
 
 
 class _Clones:
@@ -208,7 +243,9 @@ class _Clones:
         if found.claim in self._shared:
             if found.claim not in self._mounts:
                 self._mounts[found.claim] = self._clone(member, "interleave=true")
-                text = "a mount that services share or leave in place is on all their nodes, and must not be in fstab"
+                text = (
+                    "a shared or permanent mount is active on all nodes of its services, and must not be in /etc/fstab"
+                )
                 self._builder.note(Verdict.DIFFERS, member.resource.tag.place, text)
                 if kind == "clusterfs":
                     self._tie(self._mounts[found.claim], self._lock_manager(member))
@@ -237,7 +274,9 @@ class _Clones:
     def _state(self, clone: str, users: list[_Service], member: _Member) -> str:
         if not all(service.is_stopped for service in users):
             return ""
-        text = f"{clone} is stopped, as its services are: 'crm resource start {clone}' before them"
+        text = (
+            f"{clone} is imported as stopped, like its services: run 'crm resource start {clone}' before you start them"
+        )
         self._builder.note(Verdict.TO_DO, member.resource.tag.place, text)
         return " target-role=Stopped"
 
@@ -254,7 +293,7 @@ class _Clones:
             ]
             state = self._state(self._locks, users, member)
             self._builder.lines.append(f"clone {self._locks} {dlm} meta interleave=true{state}")
-            text = "GFS2 needs 'crm cluster engine corosync', and no-quorum-policy=freeze"
+            text = "for GFS2, run 'crm cluster engine corosync' and 'crm configure property no-quorum-policy=freeze'"
             self._builder.note(Verdict.TO_DO, member.resource.tag.place, text)
         return self._locks
 
@@ -286,7 +325,10 @@ def _write(service: _Service, clones: _Clones, node_count: int, builder: Proposa
         units.setdefault(member.resource.head, []).append(member)
     if service.is_unfinished:
         builder.note(
-            Verdict.TO_DO, root.use.place, f"{service.id} stays stopped until that is done: 'crm resource start' then"
+            Verdict.TO_DO,
+            root.use.place,
+            f"{service.id} is imported as stopped. When you have completed its manual steps, run 'crm "
+            f"resource start {service.id}'",
         )
     ids = {head: service.id if head is root else builder.new_id(service.id, its[0].id) for head, its in units.items()}
     for head, its in units.items():
@@ -340,7 +382,9 @@ def _refuse_circles(services: dict[str, _Service]) -> None:
         TopologicalSorter({name: [_dependency(service)] for name, service in services.items()}).prepare()
     except CycleError as error:
         circle = error.args[1][:-1]
-        raise services[circle[0]].root.tag.refusal(f"depend: {', '.join(circle)} wait for each other") from None
+        raise services[circle[0]].root.tag.refusal(
+            f"depend: there is a dependency loop between {', '.join(circle)}"
+        ) from None
 
 
 def _depend(service: _Service, services: dict[str, _Service], builder: ProposalBuilder) -> None:
@@ -350,12 +394,14 @@ def _depend(service: _Service, services: dict[str, _Service], builder: ProposalB
         return
     first = services.get(_dependency(service))
     if first is None or first is service:
-        raise tag.refusal(f'depend="{name}": expected service:NAME or vm:NAME of another one in this file')
+        raise tag.refusal(f'depend="{name}": expected service:NAME or vm:NAME of another service in this file')
     kind = "Mandatory" if is_hard else "Optional"
     builder.lines.append(f"order {builder.new_id(service.id, 'after', first.id)} {kind}: {first.id} {service.id}")
     if not is_hard:
         builder.note(
-            Verdict.DIFFERS, tag.place, "with a soft dependency a service starts also where the other one can't"
+            Verdict.DIFFERS,
+            tag.place,
+            "with a soft dependency, a service starts even if the service that it depends on cannot start",
         )
 
 
@@ -370,5 +416,8 @@ def _exclude(services: list[_Service], builder: ProposalBuilder) -> None:
         builder.lines += [
             f"colocation {builder.new_id(service.id, 'without', o)} -inf: {service.id} {o}" for o in others
         ]
-        text = "an exclusive service runs alone on its node, but gives way where another one has no other node left"
+        text = (
+            "an exclusive service runs alone on its node, but is displaced if another service has no other "
+            "node available"
+        )
         builder.note(Verdict.DIFFERS, service.root.tag.place, text)

@@ -63,7 +63,7 @@ def definitions_in(manager: Tag) -> Definitions:
         for tag in section.children:
             name = tag.values.get(_key_of(tag), "").strip()
             if name and (first := found.setdefault((tag.name, name), tag)) is not tag:
-                raise tag.refusal(f"'{name}' is that of line {first.place.line} already")
+                raise tag.refusal(f"the name '{name}' is already used on line {first.place.line}")
     return found
 
 

@@ -43,11 +43,14 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
     servers.everywhere()
     if not objects.lines:
         told = [(each.place, each.text) for each in objects.remarks if each.place and each.verdict is Verdict.TO_DO]
-        raise NotImported((Place(sources[0].name), "it has neither a vrrp_instance nor a virtual_server"), *told)
+        raise NotImported((Place(sources[0].name), "the file has neither a vrrp_instance nor a virtual_server"), *told)
     for node in machines:
-        text = "keepalived still runs, and would fight over the addresses: 'systemctl disable --now keepalived'"
+        text = (
+            "keepalived is still running and would compete for the virtual IPs: run 'systemctl disable "
+            "--now keepalived'"
+        )
         objects.require(node, "! systemctl --quiet is-active keepalived", text)
-        text = "keepalived would start at the next boot: 'systemctl disable keepalived'"
+        text = "keepalived would start at the next boot: run 'systemctl disable keepalived'"
         objects.require(
             node, "! systemctl --quiet is-enabled keepalived || ! test -s /etc/keepalived/keepalived.conf", text
         )
@@ -67,11 +70,16 @@ def _add(service: Service, placement: Placement, servers: VirtualServers, object
     objects.lines.append(f"group {group} {' '.join(parts)} meta resource-stickiness={stickiness}")
     names = listed(instance.name for instance in service.on(service.nodes[0]))
     what = listed(service.addresses) if service.addresses else "no address"
-    objects.note(Verdict.SAME, service.first.place, f"{names}: the group {group}, on one node at a time, with {what}")
+    objects.note(
+        Verdict.SAME,
+        service.first.place,
+        f"{names}: imported as the group {group}, which runs on one node at a time with {what}",
+    )
     objects.note(Verdict.DIFFERS, None, NO_VRRP)
     for instance in (each for node in service.nodes for each in service.on(node) if each.peers >= len(service.nodes)):
         text = (
-            f"{instance.name} has more peers than nodes: a keepalived that goes on there would take the addresses too"
+            f"{instance.name} has more peers than nodes in the cluster: stop keepalived on the other "
+            "peers, or they will also claim the virtual IPs"
         )
         objects.note(Verdict.TO_DO, instance.place, text)
     placement.constrain(service, group, len(parts))
@@ -80,7 +88,10 @@ def _add(service: Service, placement: Placement, servers: VirtualServers, object
 def _refuse_known_addresses(found: Sequence[Service], copy: WorkingCopy) -> None:
     known = virtual_ips(copy.cib)
     twice = [
-        (address.place, f"the resource {known[address.ip]} has {address.ip} already: was this imported before?")
+        (
+            address.place,
+            f"the resource {known[address.ip]} already uses {address.ip}; this file may have been imported before",
+        )
         for service in found
         for instance in service.on(service.nodes[0])
         for address in instance.addresses
@@ -93,19 +104,29 @@ def _refuse_known_addresses(found: Sequence[Service], copy: WorkingCopy) -> None
 def _heed_fencing_and_quorum(copy: WorkingCopy, objects: Objects) -> None:
     options, there = cluster_options(copy.document), resources(copy.document)
     if not options.stonith_enabled:
-        text = "there is no fencing: nodes that don't hear each other may both have an address"
+        text = "fencing is disabled, so a virtual IP can be active on both sides of a network partition (split brain)"
         objects.note(Verdict.SAME, None, text)
     elif options.watchdog_timeout_ms or any(each.standard == "stonith" for each in there):
-        objects.note(Verdict.DIFFERS, None, "a lost node is fenced before its addresses move: never are they on two")
+        objects.note(
+            Verdict.DIFFERS,
+            None,
+            "a lost node is fenced before its virtual IPs fail over, so they are never active on two nodes",
+        )
     elif there or "fencing-enabled" in options.values:
-        objects.note(Verdict.TO_DO, None, "nothing starts before there is a fence device: 'crm cluster fence-setup'")
+        objects.note(
+            Verdict.TO_DO, None, "no resource starts until a fence device is configured: run 'crm cluster fence-setup'"
+        )
     else:
         objects.lines.append("property stonith-enabled=false")
         text = (
-            "fencing is switched off, as keepalived has none: nodes that don't hear each other may both have an "
-            "address. Before the cluster gets disks or databases: 'crm cluster fence-setup'"
+            "the import disables fencing, which keepalived did not have either. A virtual IP can "
+            "therefore be active on both sides of a network partition (split brain). Before you add "
+            "shared disks or databases, run 'crm cluster fence-setup'"
         )
         objects.note(Verdict.SAME, None, text)
     if len(copy.member_names()) > 2:
-        text = "only a majority of the nodes serves; the last one alone does with 'property no-quorum-policy=ignore'"
+        text = (
+            "services run only while a majority of the nodes is up. To let a single node continue, at the "
+            "risk of split brain, run 'crm configure property no-quorum-policy=ignore'"
+        )
         objects.note(Verdict.DIFFERS, None, text)

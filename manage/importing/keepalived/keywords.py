@@ -9,8 +9,8 @@ from manage.importing.keepalived.statements import Statement
 from manage.importing.proposal import Remark, Verdict
 
 NO_VRRP = (
-    "no VRRP is spoken: nodes hear each other by the cluster's own links and key, and a lost one is noticed after "
-    "deadtime ('crm cluster timing'). A router that speaks VRRP can't be a partner"
+    "VRRP is not used, so a VRRP router cannot be a peer. Nodes exchange heartbeats over the cluster's "
+    "own authenticated links, and detect a failure after deadtime (see 'crm cluster timing')"
 )
 _SAID = (
     (
@@ -23,23 +23,32 @@ _SAID = (
     (
         r"vrrp_strict|strict_mode|no_accept",
         Verdict.DIFFERS,
-        "the node that has an address accepts packets to it; only a rule of your firewall would drop them",
+        "the active node always accepts packets for a virtual IP; use a firewall rule to drop them",
     ),
     (
         r"(vrrp_)?garp_(master_delay|lower_prio_\w+|interval|extra_if|group|master_refresh_repeat)|vrrp_gna_interval"
         r"|vrrp_min_garp|(vrrp_)?vmac_garp_intvl",
         Verdict.DIFFERS,
-        "neighbours are told in one round at a start, 200 ms apart: arp_count and arp_interval of each address",
+        "gratuitous ARP is sent in one burst at start, 200 ms apart; adjust it with arp_count and "
+        "arp_interval on each virtual IP",
     ),
     (
         r"lvs_sync_daemon(_interface)?",
         Verdict.TO_DO,
-        "IPVS's connections are not copied to the other nodes, and break at a takeover, unless each node runs "
-        "'ipvsadm --start-daemon master' and 'ipvsadm --start-daemon backup' at its boot",
+        "IPVS connections are not synchronised and break at a failover. To keep them, run 'ipvsadm "
+        "--start-daemon master' and 'ipvsadm --start-daemon backup' at boot on each node",
     ),
-    (r"lvs_flush", Verdict.DIFFERS, "IPVS's table is not emptied at a start: other resources have servers in it"),
-    (r"use_ipvlan", Verdict.DIFFERS, "no ipvlan interface is made: the addresses are on the interface itself"),
-    (r"bfd_instance|track_bfd", Verdict.NO_COUNTERPART, "BFD; ocf:pacekeeper:ping tells whether a router answers"),
+    (
+        r"lvs_flush",
+        Verdict.DIFFERS,
+        "the IPVS table is not flushed at start, because other resources may have entries in it",
+    ),
+    (r"use_ipvlan", Verdict.DIFFERS, "no ipvlan interface is created: the virtual IPs are added to the base interface"),
+    (
+        r"bfd_instance|track_bfd",
+        Verdict.NO_COUNTERPART,
+        "BFD; use ocf:pacekeeper:ping to check whether a router is reachable",
+    ),
     (
         r"track_src_ip|track_group|interface_up_down_delays|notify_master_rx_lower_pri|notify_deleted"
         r"|(vrrp_)?notify_priority_changes|(vrrp_)?notify_fifo(_script)?|fifo_write_vrrp_states_on_reload",
@@ -49,12 +58,12 @@ _SAID = (
     (
         r"enable_(snmp\w*|traps|dbus)|snmp_socket|dbus_\w+",
         Verdict.NO_COUNTERPART,
-        "SNMP and D-Bus; there are an alert for traps (to-snmp), 'crm_mon' and the console's /metrics",
+        "SNMP and D-Bus; use the to-snmp alert for traps, 'crm_mon', or the console's /metrics endpoint",
     ),
     (
         r"(startup|shutdown)_script",
         Verdict.TO_DO,
-        "{word} is not run: make it a unit of systemd that comes before heartbeat.service",
+        "{word} is not run: convert it to a systemd unit that is ordered before heartbeat.service",
     ),
 )
 _IDLE = re.compile(
@@ -83,5 +92,5 @@ def remarks_on(statement: Statement, known: tuple[str, ...]) -> list[Remark]:
             return [Remark(verdict, statement.place, text.format(word=word))]
     if _IDLE.fullmatch(word):
         return []
-    text = f"'{word}' is no word that keepalived 2.2 heeds in this place{did_you_mean(word, known)}"
+    text = f"keepalived 2.2 does not recognise '{word}' here{did_you_mean(word, known)}"
     return [Remark(Verdict.NO_COUNTERPART, statement.place, text)]

@@ -29,9 +29,9 @@ _INCLUDE = re.compile(r"include[rmwba]?\s+(.+)")
 _PLACEHOLDER = re.compile(r"\{\{\s*(?!(end|else|println)\b)[A-Za-z_][\w.]*\s*(\}\}|[|\[])|<%=|\{%-?\s")
 """Matches template placeholders even within quotes, but not arguments such as docker's --format '{{.State}}'."""
 _FOREIGN = (
-    (re.compile(r"\{\{.*?\}\}|\{%|<%"), "this is a template: import the file that it becomes on the machines"),
-    (re.compile(r"^(<{7}|={7}|>{7})"), "this is the mark of a conflict that a merge has left"),
-    (re.compile(r"[\udc80-\udcff]"), "this is no UTF-8 text; only remarks may be in another encoding"),
+    (re.compile(r"\{\{.*?\}\}|\{%|<%"), "this is a template: import the rendered file from the nodes instead"),
+    (re.compile(r"^(<{7}|={7}|>{7})"), "the line is an unresolved merge conflict marker"),
+    (re.compile(r"[\udc80-\udcff]"), "the line is not valid UTF-8; only comments may use another encoding"),
     (re.compile(r"[\x00-\x08\x0e-\x1f]"), "the line has a control character"),
     (re.compile(r"(?<!\S)[\u201c\u201e\u2018]"), 'a typographic quotation mark: expected "'),
 )
@@ -91,7 +91,13 @@ class Reader:
         if self._count > 2 * LINES_MAX:  # Each line is counted twice: when read and when expanded.
             raise NotImported((place, f"the configuration has more than {LINES_MAX} lines"))
         if depth > _DEPTH_MAX:
-            raise NotImported((place, f"includes or parameters are nested over {_DEPTH_MAX} deep: one names itself"))
+            raise NotImported(
+                (
+                    place,
+                    f"includes or parameters are nested more than {_DEPTH_MAX} levels deep: check for a circular "
+                    "reference",
+                )
+            )
 
     def _line(self, place: Place, text: str, depth: int) -> Iterator[Line]:
         self._spend(place, depth)
@@ -125,7 +131,9 @@ class Reader:
 
         filled = _USE.sub(value, text)
         if any(len(line) > LINE_LETTERS_MAX for line in filled.split("\n")) or len(filled) > LINES_MAX:
-            raise NotImported((place, f"with its parameters the line has more than {LINE_LETTERS_MAX} characters"))
+            raise NotImported(
+                (place, f"the line has more than {LINE_LETTERS_MAX} characters after parameter substitution")
+            )
         return filled
 
     def _on_the_machine(self, place: Place) -> str:
@@ -146,10 +154,16 @@ class Reader:
         if not names and not re.search(r"[*?\[{]", pattern):
             raise NotImported((place, f"include {pattern}: there is no file {path}; copy the whole directory"))
         if not names:
-            text = f"no file is like {path}: if the machine has some, copy its whole directory and import that"
+            text = (
+                f"no file matches {path}: if the node has such files, copy its whole directory and import "
+                "from that copy"
+            )
             self._remarks.append(Remark(Verdict.TO_DO, place, text))
         elif self._is_copy and os.path.isabs(pattern) and not pattern.startswith(f"{HOME}/"):
-            text = f"{pattern} was read on this machine: if another one's differs, copy it and name that in this line"
+            text = (
+                f"{pattern} was read from this machine: if another node's version differs, copy that file "
+                "here and change this include to its path"
+            )
             self._remarks.append(Remark(Verdict.TO_DO, place, text))
         for name in names:
             try:

@@ -24,7 +24,10 @@ def settings_by_node(sources: Sequence[Source], nodes: Sequence[str], remarks: l
     nodes = nodes or [source.node for source in sources if source.node] or [ANY_NODE]
     if len(sources) > len(nodes):
         count = f"{len(nodes)} node{'s' * (len(nodes) > 1)}" if all(nodes) else "no nodes"
-        text = f"{len(sources)} files, and the cluster has {count}: 'crm cluster join' first, on each machine"
+        text = (
+            f"{len(sources)} files were given, but the cluster has {count}: first add each machine with 'crm "
+            "cluster join'"
+        )
         raise NotImported((Place(sources[len(nodes)].name), text))
     owners = _owners(sources, nodes, remarks)
     if len(sources) > 1:
@@ -52,7 +55,7 @@ def _owners(sources: Sequence[Source], nodes: Sequence[str], remarks: list[Remar
     for source in (each for each in sources if each.node):
         node = next((each for each in nodes if source.node in (each, short_name(each))), None)
         if node is None or node in owners:
-            wrong = "has two files" if node else f"is no node of the cluster{did_you_mean(source.node, tuple(nodes))}"
+            wrong = "has two files" if node else f"is not a cluster node{did_you_mean(source.node, tuple(nodes))}"
             raise NotImported((Place(source.name), f"{source.node} {wrong}"))
         owners[node] = source
     left = [each for each in sources if not each.node]
@@ -69,8 +72,8 @@ def _owners(sources: Sequence[Source], nodes: Sequence[str], remarks: list[Remar
         free.sort(key=lambda node: short_name(node) != short_name(os.uname().nodename))
     owners |= dict(zip(free, left, strict=False))
     if len(sources) > 1:
-        whose = ", ".join(f"{source.name} is {node}'s" for node, source in owners.items())
-        guess = "; nothing in them says so: else name them as NODE=FILE" if left else ""
+        whose = ", ".join(f"{source.name} belongs to {node}" for node, source in owners.items())
+        guess = ". This is a guess; if it is wrong, specify the files as NODE=FILE" if left else ""
         remarks.append(Remark(Verdict.TO_DO if left else Verdict.SAME, None, whose + guess))
     return {node: owners[node] for node in nodes if node in owners}
 
@@ -100,11 +103,13 @@ def _ids(source: Source, nodes: Sequence[str], remarks: list[Remark]) -> dict[st
     if not named or any(short_name(node) in named for node in nodes):
         return {node: short_name(node) for node in nodes}
     if len(named) > len(nodes):
-        text = f"lines are for @{', @'.join(named)}: expected the names of nodes ({', '.join(nodes)}) behind the @"
+        text = f"the file has conditions for @{', @'.join(named)}: expected node names ({', '.join(nodes)}) after the @"
         raise NotImported((Place(source.name), text))
     ids = dict(zip(nodes, [*named, *map(short_name, nodes[len(named) :])], strict=True))
-    whose = ", ".join(f"@{name} is taken for {node}" for node, name in zip(nodes, named, strict=False))
-    remarks.append(Remark(Verdict.TO_DO, Place(source.name), f"{whose}: else write the nodes' names behind the @"))
+    whose = ", ".join(f"@{name} is assumed to mean {node}" for node, name in zip(nodes, named, strict=False))
+    remarks.append(
+        Remark(Verdict.TO_DO, Place(source.name), f"{whose}; if this is wrong, use the node names after the @")
+    )
     return ids
 
 
@@ -115,7 +120,8 @@ def _suppose_others(found: dict[str, Settings], owner: str, source: Source, rema
         for instance in settings.instances.values() if node != owner else ():
             instance.priority -= instance.is_master
     text = (
-        f"this file is taken for {owner}'s, and the other nodes for alike, with a priority that is less by 1 where its "
-        "state is MASTER. For their true priorities give all files: NODE=FILE NODE=FILE"
+        f"this file is assumed to belong to {owner}. The other nodes get the same settings, with the "
+        "priority of MASTER instances reduced by 1. To use their real priorities, specify all files: "
+        "NODE=FILE NODE=FILE"
     )
     remarks.append(Remark(Verdict.TO_DO, Place(source.name), text))

@@ -47,17 +47,19 @@ def address(statement: Statement) -> Address:
     try:
         found = ipaddress.ip_interface(first)
     except ValueError:
-        raise statement.wrong("an address, as 192.0.2.10/24") from None
+        raise statement.wrong("an address such as 192.0.2.10/24") from None
     if found.ip.is_unspecified or not found.network.prefixlen or "%" in first:
-        raise statement.wrong("the address of one host, with a prefix from 1 on")
+        raise statement.wrong("a host address with a prefix length of at least 1")
     options: dict[str, str] = {}
     rest = iter(words)
     for word in rest:
         if word not in (*_WITH_VALUE, *_FLAGS):
-            raise statement.wrong(f"one address a line, and dev, label, scope or the like in the place of '{word}'")
+            raise statement.wrong(
+                f"one address per line, and an option such as dev, label or scope instead of '{word}'"
+            )
         options[word] = next(rest, "") if word in _WITH_VALUE else ""
         if word in _WITH_VALUE and not options[word]:
-            raise statement.wrong(f"a value behind {word}")
+            raise statement.wrong(f"a value after {word}")
     if "dev" in options:
         options["dev"] = interface(statement, options["dev"])
     return Address(statement.place, str(found.ip), found.network.prefixlen, options)
@@ -68,7 +70,7 @@ def _own_words_left_out(statement: Statement) -> list[str]:
     if "track_group" in words:
         del words[words.index("track_group") : words.index("track_group") + 2]
     if not words or any(re.search(r"[\s;$]", word) or not word for word in words):
-        raise statement.wrong("words as for the program ip")
+        raise statement.wrong("arguments in the syntax of ip(8)")
     return words
 
 
@@ -76,7 +78,7 @@ def _network(statement: Statement, word: str) -> str:
     try:
         return _DEFAULTS.get(word) or str(ipaddress.ip_network(word, strict=False))
     except ValueError:
-        raise statement.wrong(f"a network such as 192.0.2.0/24 in the place of '{word}'") from None
+        raise statement.wrong(f"a network such as 192.0.2.0/24 instead of '{word}'") from None
 
 
 def route(statement: Statement) -> str:
@@ -100,7 +102,7 @@ def route(statement: Statement) -> str:
         else:
             options += ["via" if word == "gw" else word, next(rest, "")]
     if not destination or not all((*options, *others)) or (others and "via" not in options[:-1]):
-        raise statement.wrong("a route, as 192.0.2.0/24 via 198.51.100.1 dev eth0")
+        raise statement.wrong("a route such as 192.0.2.0/24 via 198.51.100.1 dev eth0")
     if others:
         others.insert(0, _taken(options, "via"))
         device = ["dev", _taken(options, "dev")] if "dev" in options[:-1] else []

@@ -82,11 +82,12 @@ def alert(service: Service, group: str, members: Sequence[str], placement: Place
         objects.require(node, f"command -v sudo && id {_USER}", f"notify scripts need sudo and the user {_USER}")
         for command in (command for _, _, scripts in _scripts(service, node) for command in scripts.values()):
             require_script(node, command.place, command.words, "".join(command.account[:1]), AS_A_NOTICE, objects)
-            text = "notify scripts get the same words and user as before: an alert runs them, by sudo"
+            text = "an alert runs the notify scripts through sudo, with the same arguments and user as before"
             objects.note(Verdict.SAME, command.place, text)
     text = (
-        "notify scripts run one after the other. FAULT is told to a node that loses the addresses or starts with a "
-        "failed check, not to one that stands by; a node that is stopped tells BACKUP before STOP"
+        "notify scripts run sequentially. FAULT is reported when a failed check makes a node lose its "
+        "virtual IPs or is found at startup, but not when a check fails on a backup node. A node that "
+        "shuts down reports BACKUP before STOP"
     )
     objects.note(Verdict.DIFFERS, None, text)
 

@@ -63,7 +63,9 @@ class Placement:
         for key, by_node in checks.items():
             self._track(key, by_node)
         if checks:
-            text = "what is tracked runs as clones that set attributes; addresses start as soon as these have answered"
+            text = (
+                "tracked checks run as clones that set node attributes; virtual IPs start once the checks have a result"
+            )
             objects.note(Verdict.SAME, None, text)
 
     def _tracked(self, service: Service, node: str) -> list[tuple[_Key, Tracked]]:
@@ -105,7 +107,7 @@ class Placement:
             elif kind == "interface":
                 require_interface(node, name, objects)
             elif kind in ("process", "file"):
-                objects.note(Verdict.DIFFERS, check.place, "processes and files are looked at once a second")
+                objects.note(Verdict.DIFFERS, check.place, "tracked processes and files are polled once a second")
 
     def needs(self, service: Service, node: str) -> list[tuple[str, str]]:
         """Return each node attribute that a service requires, with the test(1) condition that its value must meet."""
@@ -121,7 +123,9 @@ class Placement:
         """Return the stickiness for each member of a service's group. Raises NotImported if the group is too large."""
         rank = max(_ranks(service).values()) if self._shares_ties else 0
         if members > (most := min(self._scale - 1 - 2 * rank, _MEMBERS_MAX)):
-            raise NotImported((service.first.place, f"{service.name} has {members} parts: at most {most}"))
+            raise NotImported(
+                (service.first.place, f"{service.name} needs {members} resources, but at most {most} are supported")
+            )
         return min(_STAYS * self._scale // SCALE, _STAYS_MAX // members) if _stays(service) else 1 + rank // members
 
     def constrain(self, service: Service, group: str, members: int) -> None:
@@ -216,14 +220,21 @@ class Placement:
             check = each.check
             what = f"the link of {check.name}" if check.kind == "interface" else f"the {check.kind} {check.name}"
             if not each.weight:
-                text = f"{service.name} runs only where {what} {'fails' if each.reverse else 'is good'}"
+                text = (
+                    f"{service.name} runs only on nodes where the check of {what} "
+                    f"{'fails' if each.reverse else 'passes'}"
+                )
             elif not any(_preempts(service, other) for other in service.nodes):
-                text = f"{what} does not move {service.name}: beside nopreempt a weight counts only when it starts"
+                text = (
+                    f"{what} does not move {service.name}: with nopreempt, a weight affects only the initial placement"
+                )
             else:
-                text = f"{what} counts for {service.name} with the weight {each.weight}"
+                text = f"{what} adjusts the priority of {service.name} with weight {each.weight}"
             self._objects.note(Verdict.SAME, each.place, text)
             if each.weight and not 1 <= service.on(node)[0].priority + each.weight < OWNER:
-                self._objects.note(Verdict.DIFFERS, each.place, "priority and weights are not cut off at 1 and 254")
+                self._objects.note(
+                    Verdict.DIFFERS, each.place, "the sum of priority and weights is not limited to the range 1 to 254"
+                )
 
 
 def _joined(rules: list[tuple[str, str]]) -> list[tuple[str, str]]:
@@ -289,23 +300,40 @@ def _tell_order(service: Service, priorities: dict[str, int], objects: Objects) 
     order = sorted(priorities, key=lambda node: -priorities[node])
     if len(set(priorities.values())) > 1:
         back = (
-            "stays where it is when a better node returns" if _stays(service) else "goes back when a better one returns"
+            "does not fail back when a preferred node returns"
+            if _stays(service)
+            else "fails back when a preferred node returns"
         )
         text = f"{service.name} prefers {', then '.join(f'{node} ({priorities[node]})' for node in order)}, and {back}"
         objects.note(Verdict.SAME, best.places.get("priority", best.place), text)
     elif len(priorities) > 1:
-        text = f"{service.name} has one priority on {listed(order)}: the cluster chooses, not the higher address"
+        text = (
+            f"{service.name} has the same priority on {listed(order)}: the scheduler chooses the node, "
+            "whereas VRRP chose the highest IP address"
+        )
         objects.note(Verdict.DIFFERS, best.places.get("priority", best.place), text)
     if len({_preempts(service, node) for node in service.nodes}) > 1:
-        text = f"nopreempt stands on some machines only: for {service.name} that of {_best(service)} holds for all"
-        more = "; it gives way where a single check brings its priority below another's" if _stays(service) else ""
+        text = (
+            f"nopreempt is set on only some nodes: for {service.name}, the setting of {_best(service)} "
+            "applies to all nodes"
+        )
+        more = (
+            ("; the service still moves if a single check lowers that node's priority below another node's")
+            if _stays(service)
+            else ""
+        )
         objects.note(Verdict.DIFFERS, best.place, text + more)
     for instance in (each for node in service.nodes for each in service.on(node) if each.preempt_delay_s):
-        text = "preempt_delay counts from a node's start in the cluster, not from the end of each fault; and only "
-        objects.note(Verdict.DIFFERS, instance.places["preempt_delay"], f"{text}that of the best node, if it preempts")
+        text = "preempt_delay is measured from the time a node joins the cluster, not from the end of each fault. "
+        objects.note(
+            Verdict.DIFFERS,
+            instance.places["preempt_delay"],
+            f"{text}Only the preferred node's value is used, and only if that node preempts",
+        )
     for router in service.routers[1:]:
         if sorted(priorities, key=lambda node: -router[node].priority) != order:
             text = (
-                f"the instances of {service.name} prefer different nodes: the priorities of {service.first.name} count"
+                f"the instances of {service.name} prefer different nodes: the priorities of "
+                f"{service.first.name} are used"
             )
             objects.note(Verdict.DIFFERS, router[order[0]].place, text)

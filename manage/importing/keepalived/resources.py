@@ -60,14 +60,20 @@ def _vmacs(router: Router, objects: Objects) -> list[str]:
     by_node = {node: list(own_interfaces(instance).values()) for node, instance in router.items()}
     first = next(iter(router.values()))
     if len({len(each) for each in by_node.values()}) > 1:
-        raise NotImported((first.place, f"use_vmac differs between the machines' {first.name}: expected it alike"))
+        raise NotImported(
+            (first.place, f"use_vmac of {first.name} differs between the nodes: it must be the same on all of them")
+        )
     found = []
     for number, usual in enumerate(next(iter(by_node.values()))):
         parameters = {node: each[number] for node, each in by_node.items()}
         found.append(objects.primitive(f"mac-{usual['name']}", "vmac", parameters, operations(_MONITOR_S)))
         place = first.places.get("use_vmac", first.place)
-        objects.note(Verdict.SAME, place, f"the hardware address {usual['mac']} moves too, as {usual['name']}")
-        text = "that interface is only where the addresses are; its start fails where a switch swallows its frames"
+        objects.note(
+            Verdict.SAME,
+            place,
+            f"the virtual MAC address {usual['mac']} also fails over, on the interface {usual['name']}",
+        )
+        text = "the VMAC interface exists only on the active node, and fails to start if the switch drops its frames"
         objects.note(Verdict.DIFFERS, place, text)
     return found
 
@@ -93,10 +99,16 @@ def _parameters(node: str, instance: Instance, address: Address, objects: Object
         fits = len(own) <= _LABEL_LETTERS and not own.endswith(":")
         found |= {"iflabel": own.rpartition(":")[2]} if fits else {}
         if own != label or not fits:
-            objects.note(Verdict.DIFFERS, address.place, f"the label {label} {f'is {own}' if fits else 'is left out'}")
+            objects.note(
+                Verdict.DIFFERS,
+                address.place,
+                f"the address label {label} {f'becomes {own}' if fits else 'is omitted'}",
+            )
     for word in _LEFT_OUT:
         if word in options and options[word] != "global":
-            objects.note(Verdict.NO_COUNTERPART, address.place, f"'{f'{word} {options[word]}'.strip()}' of an address")
+            objects.note(
+                Verdict.NO_COUNTERPART, address.place, f"the address option '{f'{word} {options[word]}'.strip()}'"
+            )
     return found
 
 
@@ -104,9 +116,9 @@ def _routing(instances: list[Instance], objects: Objects) -> dict[str, str]:
     for instance in instances:
         for word in ("virtual_routes", "virtual_rules"):
             if word in instance.places:
-                text = "routes and rules move with the addresses, and are put back when somebody removes them"
+                text = "routes and rules fail over with the virtual IPs, and are restored if they are removed"
                 objects.note(Verdict.SAME, instance.places[word], text)
-                text = "a route or rule that the kernel refuses is a start that fails; keepalived only logged it"
+                text = "if the kernel rejects a route or rule, the start fails; keepalived only logged the error"
                 objects.note(Verdict.DIFFERS, instance.places[word], text)
     routes = "; ".join(route for instance in instances for route in instance.routes)
     rules = "; ".join(rule for instance in instances for rule in instance.rules)

@@ -23,8 +23,8 @@ _NAMESAKE = re.compile(r"\s(-[uUDdt]|--(user(name)?|dbname|database|tag))\s+keep
 """Matches a user, database or log tag that is merely named keepalived."""
 _VERDICT = re.compile(r"(&&|\|\||;)\s*exit\b")
 _INTERPRETED = re.compile(r"(?<![\w/.-])/[\w/.-]+\.(?:sh|bash|py|pl)\b")
-AS_A_CHECK = "let it exit with 1 instead, and give it no weight"
-AS_A_NOTICE = "take that out; a vrrp_script without weight moves the addresses"
+AS_A_CHECK = "make it exit with status 1 instead, and remove its weight"
+AS_A_NOTICE = "remove that command, and use a vrrp_script without a weight to trigger a failover"
 
 
 def only_looks_for_keepalived(place: Place, command: str) -> bool:
@@ -35,7 +35,9 @@ def only_looks_for_keepalived(place: Place, command: str) -> bool:
     if re.search(_SWITCHES, command):
         return is_single and bool(_LOOKS.match(command))
     if not is_single:
-        raise NotImported((place, "this check also looks for keepalived, which will not run: take that part out"))
+        raise NotImported(
+            (place, "this check also tests whether keepalived is running, which will always fail: remove that part")
+        )
     return True
 
 
@@ -44,7 +46,7 @@ def require_script(node: str, place: Place, words: Sequence[str], user: str, adv
 
     `advice` describes the fix for such a script. Raises NotImported if the command line itself does so.
     """
-    switches = f"stops or starts keepalived, which would move nothing or fight over the addresses: {advice}"
+    switches = f"stops or starts keepalived, which would either have no effect or cause an address conflict: {advice}"
     if re.search(_SWITCHES, " ".join(words)):
         raise NotImported((place, f"this command {switches}"))
     if user:
@@ -52,7 +54,7 @@ def require_script(node: str, place: Place, words: Sequence[str], user: str, adv
     program = shlex.quote(words[0])
     if "/" not in words[0]:  # 'command -v' would find the shell built-ins test, kill and echo.
         program = f'"$(IFS=:; for d in $PATH; do test -x "$d"/{program} && echo "$d"/{program} && break; done)"'
-    objects.require(node, f"test -x {program}", f"{place}: {words[0]} is no program there")
+    objects.require(node, f"test -x {program}", f"{place}: {words[0]} is missing or not executable")
     files = {words[0]: program} | {path: path for path in _INTERPRETED.findall(" ".join(words[1:]))}
     for name, file in files.items():
         objects.require(node, f"! grep -IEqs {shlex.quote(_SWITCHES)} {file}", f"{place}: {name} {switches}")

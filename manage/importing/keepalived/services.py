@@ -87,14 +87,16 @@ def _routers(machines: dict[str, Settings], remarks: list[Remark]) -> list[Route
 def _compare(first: Instance, second: Instance, is_one_machine: bool, remarks: list[Remark]) -> None:
     ours, theirs = ({address.ip for address in each.addresses} for each in (second, first))
     if is_one_machine:
-        text = f"{second.name} has {', '.join(sorted(ours & theirs))}, as {first.name} has ({first.place})"
-        raise NotImported((second.place, f"{text}: expected an address in one instance"))
+        text = f"{second.name} and {first.name} ({first.place}) both use {', '.join(sorted(ours & theirs))}"
+        raise NotImported((second.place, f"{text}: an address can belong to only one instance"))
     if ours != theirs:
         here, there = (", ".join(sorted(each)) or "no address" for each in (ours, theirs))
-        text = f"{second.name} has {here}, and in {first.place} {there}: expected the same addresses on all machines"
+        text = (
+            f"{second.name} has {here} here, but {there} in {first.place}: expected the same addresses on all machines"
+        )
         raise NotImported((second.place, text))
     if first.router_id != second.router_id:
-        text = f"{second.name} has another virtual_router_id than in {first.place}, so that both machines were MASTER"
-        remarks.append(Remark(Verdict.DIFFERS, second.place, f"{text}; here one node has the addresses"))
+        text = f"{second.name} has a different virtual_router_id in {first.place}, so both machines were MASTER"
+        remarks.append(Remark(Verdict.DIFFERS, second.place, f"{text}; now only one node has the virtual IPs"))
     if (first.vmac is None) != (second.vmac is None):
-        raise NotImported((second.place, f"use_vmac stands in only one of this and {first.place}: expected it in both"))
+        raise NotImported((second.place, f"use_vmac must be set both here and in {first.place}, or in neither"))

@@ -126,7 +126,12 @@ class Settings:
         """The number of checks defined before each instance or group, keyed by `id(statement)`."""
         for statement in (*statements, *self.globals):
             if statement.keyword == "net_namespace":
-                raise NotImported((statement.place, "net_namespace: a cluster's addresses are in its node's namespace"))
+                raise NotImported(
+                    (
+                        statement.place,
+                        "net_namespace is not supported: imported virtual IPs use the node's own network namespace",
+                    )
+                )
         self._global = self._heeded(
             [each for each in self.globals if not keywords.FOR_THE_CHECKER.fullmatch(each.keyword)], _OF_ALL
         )
@@ -147,7 +152,7 @@ class Settings:
                 self._define_group(statement)
         for (kind, name), place in self._untracked.items():
             if kind != "file":  # Virtual servers may still use a file.
-                self._say(Verdict.SAME, place, f"nothing tracks the {kind} {name}, and it is left out")
+                self._say(Verdict.SAME, place, f"the {kind} {name} is not imported, because no instance tracks it")
 
     @property
     def router_id(self) -> str:
@@ -167,19 +172,19 @@ class Settings:
         found: dict[str, Statement] = {}
         for each in block:
             if not is_top and each.keyword in ("vrrp_instance", "vrrp_script", "virtual_server"):
-                raise NotImported((each.place, f"{each.keyword} stands inside another block: a }} is missing above"))
+                raise NotImported((each.place, f"{each.keyword} is inside another block: a }} is missing above"))
             if is_top and each.keyword in _OF_AN_INSTANCE and each.keyword not in known:
                 raise NotImported(
-                    (each.place, f"{each.keyword} stands outside of a vrrp_instance: a }} too many above?")
+                    (each.place, f"{each.keyword} is outside any vrrp_instance: check for an extra }} above")
                 )
             if not is_top and (second := next((word for word in each.written[2:] if word in known), "")):
-                raise each.wrong(f"'{second}' in a line of its own")
+                raise each.wrong(f"'{second}' on a separate line")
             if each.keyword not in known:
                 self.remarks += keywords.remarks_on(each, known)
             elif (before := found.get(each.keyword)) and (
                 each.keyword in (*_FIRST_COUNTS, *once) or before.words == ["state", "MASTER"]
             ):
-                self._say(Verdict.SAME, each.place, f"{each.keyword} stands twice in its block: the first counts")
+                self._say(Verdict.SAME, each.place, f"{each.keyword} appears twice in its block: the first is used")
             else:
                 found[each.keyword] = each
             if each.keyword == "preempt":
@@ -189,7 +194,7 @@ class Settings:
     def _tell_static(self, block: Statement) -> None:
         kind = _STATIC[block.keyword]
         for each in block.inner:
-            text = f"a static {kind} goes when keepalived stops: put it into the machine's own network configuration"
+            text = f"a static {kind} is removed when keepalived stops: add it to the node's own network configuration"
             self._say(Verdict.TO_DO, each.place, text)
 
     # --- tracked checks
@@ -199,9 +204,12 @@ class Settings:
         try:
             words = shlex.split(text)
         except ValueError:
-            raise statement.wrong("quotes that are closed") from None
+            raise statement.wrong("a closing quote") from None
         if _SHELL.search(re.sub(r"""'[^']*'|"[^"]*\"""", "", text)):
-            said = "a shell runs this, as in keepalived 1; keepalived 2 handed its | < > $ to the program as words"
+            said = (
+                "this command runs in a shell, as in keepalived 1; keepalived 2 passed | < > $ to the "
+                "program as literal arguments"
+            )
             self._say(Verdict.DIFFERS, statement.place, said)
             more = ' "$@"' if statement.keyword == "notify" else ""
             words = ["/bin/bash" if _BASH.search(text) else "/bin/sh", "-c", text + more, *["sh"] * bool(more)]
@@ -213,7 +221,7 @@ class Settings:
     def _define_check(self, block: Statement) -> None:
         kind, name = _CHECKS[block.keyword], block.value("a name before the {")
         if (kind, name) in self._checks:
-            self._say(Verdict.SAME, block.place, f"the {kind} {name} is defined twice: the first counts")
+            self._say(Verdict.SAME, block.place, f"the {kind} {name} is defined twice: the first definition is used")
             return
         said = self._heeded(block.inner, _OF_A_CHECK[kind], once=() if kind == "script" else ("weight",))
         if kind not in said:
@@ -230,7 +238,9 @@ class Settings:
         )
         found: Tracked | None = _weighted(said["weight"], 0, usual) if "weight" in said else usual
         if kind != "file" and only_looks_for_keepalived(said[kind].place, parameters[kind]):
-            self._say(Verdict.NO_COUNTERPART, block.place, f"{name} looks for keepalived itself, which will not run")
+            self._say(
+                Verdict.NO_COUNTERPART, block.place, f"{name} checks for keepalived itself, which will no longer run"
+            )
             found = None
         self._checks[kind, name], self._untracked[kind, name] = found, block.place
         self._numbers[kind, name] = len(self._numbers)
@@ -238,7 +248,7 @@ class Settings:
     def _script_parameters(self, said: dict[str, Statement], interval_s: float) -> dict[str, str]:
         script = said["script"]
         if len(script.written) > 2:
-            self._say(Verdict.SAME, script.place, "words behind a script that is not in quotes are not given to it")
+            self._say(Verdict.SAME, script.place, "arguments after an unquoted script path are ignored")
         command = self._command(script, said["user"].words[1:] if "user" in said else [])
         timeout_s = (said["timeout"].seconds() if "timeout" in said else 0) or interval_s
         parameters = {"script": shlex.join(command.words), "timeout": str(math.ceil(timeout_s))}
@@ -250,7 +260,9 @@ class Settings:
         parameters = {"file": said["file"].value("a path")}
         if (first := said.get("init_file")) is not None:
             self._say(
-                Verdict.DIFFERS, first.place, "the file is not written; its first value counts while it is missing"
+                Verdict.DIFFERS,
+                first.place,
+                "init_file does not create the file; its initial value is used while the file is missing",
             )
             if first.words[1:2] not in ([], ["overwrite"]):
                 parameters["missing"] = str(first.number(-(2**31), 2**31))
@@ -263,19 +275,22 @@ class Settings:
             for line in listing.inner:
                 name = line.words[0]
                 if seen.setdefault((kind, name), line) is not line:
-                    self._say(Verdict.SAME, line.place, f"the {kind} {name} is tracked twice: the first counts")
+                    self._say(Verdict.SAME, line.place, f"the {kind} {name} is tracked twice: the first entry is used")
                     continue
                 self._untracked.pop((kind, name), None)
                 if kind == "interface":
                     usual: Tracked | None = link_of(line.place, network.interface(line, name))
                 elif self._numbers.get((kind, name), -1) >= self._checks_above[id(block)]:
-                    text = f"keepalived has ignored {name}, which is defined further down: to use it, move it up"
+                    text = (
+                        f"keepalived ignored {name} because it is defined later in the file: to use it, move "
+                        "its definition above this block"
+                    )
                     self._say(Verdict.TO_DO, line.place, text)
                     continue
                 elif (kind, name) in self._checks:
                     usual = self._checks[kind, name]
                 else:
-                    self._say(Verdict.NO_COUNTERPART, line.place, f"the {kind} {name} is defined nowhere")
+                    self._say(Verdict.NO_COUNTERPART, line.place, f"the {kind} {name} is not defined")
                     continue
                 if usual is not None:
                     yield (
@@ -292,10 +307,15 @@ class Settings:
             if each.weight == 0 or (kind == "process" and not is_owner):
                 kept.append(each)
             elif each.weight is None or (kind == "interface" and not is_owner):
-                self._say(Verdict.SAME, each.place, f"{each.check.name} has no weight {why}: its failure is a fault")
+                self._say(
+                    Verdict.SAME,
+                    each.place,
+                    f"the weight of {each.check.name} is ignored {why}, so a failure puts the instance into "
+                    "the FAULT state",
+                )
                 kept.append(Tracked(each.place, each.check, 0, each.reverse))
             else:
-                text = f"{each.check.name} moves nothing: keepalived ignores what has a weight {why}"
+                text = f"{each.check.name} has no effect: keepalived ignores weighted checks {why}"
                 self._say(Verdict.SAME, each.place, text)
         instance.tracked = kept
 
@@ -304,8 +324,10 @@ class Settings:
         if wish is not None and wish.flag():
             listed = self._global.get("notification_email")
             to = " ".join(f"to {word}" for each in (listed.inner if listed else []) for word in each.words)
-            line = f"crm configure alert mail …/to-mail meta services=only {to or 'to ADDRESS'}"
-            text = f"no mails are sent until there is an alert with the example to-mail: '{line}'"
+            line = (
+                f"crm configure alert mail /usr/share/pacekeeper/alerts/to-mail meta services=only {to or 'to ADDRESS'}"
+            )
+            text = f"no email is sent until you configure an alert: run '{line}'"
             self._say(Verdict.TO_DO, wish.place, text)
         return {word: self._command(said[word], said[word].words[2:]) for word in _NOTIFY if word in said}
 
@@ -314,7 +336,7 @@ class Settings:
     def _define_instance(self, block: Statement) -> None:
         name = block.value("a name before the {")
         if name in self.instances:
-            raise NotImported((block.place, f"vrrp_instance {name} stands in {self.instances[name].place} too"))
+            raise NotImported((block.place, f"vrrp_instance {name} is already defined in {self.instances[name].place}"))
         said = self._heeded(block.inner, _OF_AN_INSTANCE)
         if "virtual_router_id" not in said:
             raise block.wrong("a line 'virtual_router_id NUMBER' in its block")
@@ -335,7 +357,7 @@ class Settings:
             elif each.weight or "dont_track_primary" in said:
                 self._say(Verdict.SAME, each.place, "keepalived ignores track_interface of an instance's own interface")
         if instance.priority == OWNER:
-            self._without_weights(instance, f"beside the priority {OWNER}", is_owner=True)
+            self._without_weights(instance, f"with priority {OWNER}", is_owner=True)
         links = [
             each.options["dev"]
             for each in instance.addresses
@@ -354,14 +376,16 @@ class Settings:
             if said["state"].words[1:] not in (["MASTER"], ["BACKUP"]):
                 if not re.fullmatch(r"(?i)master|backup|slave|equal", " ".join(said["state"].words[1:])):
                     raise said["state"].wrong("MASTER or BACKUP")
-                self._say(Verdict.SAME, said["state"].place, "a state that is not MASTER, in capitals, is BACKUP")
+                self._say(
+                    Verdict.SAME, said["state"].place, "any state other than upper-case MASTER is treated as BACKUP"
+                )
             instance.is_master = said["state"].value() == "MASTER"
         instance.priority = (
             said["priority"].number(1, OWNER) if "priority" in said else OWNER if instance.is_master else 100
         )
         for word in ("nopreempt", "preempt_delay"):
             if word in said and (instance.is_master or instance.priority == OWNER):
-                text = f"{word} has no effect beside state MASTER or priority {OWNER}, and keepalived ignores it"
+                text = f"keepalived ignores {word} with state MASTER or priority {OWNER}"
                 self._say(Verdict.SAME, said[word].place, text)
             elif word in said and word == "nopreempt":
                 instance.preempts = False
@@ -381,13 +405,16 @@ class Settings:
             first = found.setdefault(address.ip, address)
             here, there = (each.options.get("dev", instance.interface) for each in (address, first))
             if here != there:
-                text = f"{address.ip} is on {there} and on {here}: the cluster has an address on one interface only"
+                text = f"{address.ip} is on both {there} and {here}: a virtual IP can be on only one interface"
                 raise NotImported((address.place, text))
             if first is not address:
-                self._say(Verdict.SAME, address.place, f"{address.ip} stands twice, and is added once")
+                self._say(Verdict.SAME, address.place, f"{address.ip} is listed twice and is added once")
         instance.addresses = list(found.values())
         for address in (each for each in advertised if each.is_ipv6 != advertised[0].is_ipv6):
-            text = f"{address.ip} is added; keepalived 2.2 ignored it, as its family is not that of the first address"
+            text = (
+                f"{address.ip} is added; keepalived 2.2 ignored it because the first address has a different "
+                "address family"
+            )
             self._say(Verdict.DIFFERS, address.place, text)
         instance.routes = [network.route(line) for line in lines("virtual_routes")]
         for line in lines("virtual_rules"):
@@ -398,7 +425,7 @@ class Settings:
         refresh = said.get("garp_master_refresh") or self._global.get("vrrp_garp_master_refresh")
         if refresh is not None and refresh.written[1:] and refresh.seconds():
             instance.announcements["arp_count_refresh"] = "1"
-            self._say(Verdict.DIFFERS, refresh.place, "neighbours are told again at each monitor of an address")
+            self._say(Verdict.DIFFERS, refresh.place, "gratuitous ARP is repeated at each monitor of a virtual IP")
         if "use_vmac" in said:
             instance.vmac = self._vmac(instance, said["use_vmac"])
         if "use_vmac_addr" in said:
@@ -407,7 +434,7 @@ class Settings:
 
     def _vmac(self, instance: Instance, statement: Statement) -> tuple[str, str]:
         if not instance.interface:
-            raise statement.wrong("a line 'interface NAME' beside it")
+            raise statement.wrong("a line 'interface NAME' in the same block")
         prefix = self._global["vmac_prefix"].value() if "vmac_prefix" in self._global else "vrrp"
         taken = {each.vmac[0] for each in self.instances.values() if each.vmac}
         names = (f"{prefix}{number or ''}.{instance.router_id}" for number in range(len(taken) + 1))
@@ -416,7 +443,7 @@ class Settings:
             if re.fullmatch(r"[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){4,5}", word):
                 mac = f"{word.lower()}:{instance.router_id:02x}"[: len(mac)]
             elif ":" in word or word != statement.words[1]:
-                raise statement.wrong("the name of an interface, a hardware address, or both")
+                raise statement.wrong("an interface name, a MAC address, or both")
             else:
                 name = network.interface(statement, word)
         return name, mac
@@ -426,15 +453,15 @@ class Settings:
         bare = [each for each in block.inner if each.keyword in self.instances]  # early keepalived syntax
         said = self._heeded([each for each in block.inner if each.keyword not in self.instances], _OF_A_GROUP)
         for line in bare:
-            text = f"{name} is taken for a sync group; keepalived 2.2 ignored members outside of 'group {{ }}'"
+            text = f"{name} is imported as a sync group; keepalived 2.2 ignored members outside 'group {{ }}'"
             self._say(Verdict.DIFFERS, line.place, text)
         members = []
         for line in (*bare, *(said["group"].inner if "group" in said else ())):
             for member in line.words:
                 if member not in self.instances:
-                    self._say(Verdict.NO_COUNTERPART, line.place, f"the instance {member} is defined nowhere")
+                    self._say(Verdict.NO_COUNTERPART, line.place, f"the instance {member} is not defined")
                 elif any(member in group.members for group in self.groups):
-                    raise NotImported((line.place, f"{member} is in two sync groups: expected it in one"))
+                    raise NotImported((line.place, f"{member} is in two sync groups: remove it from one"))
                 elif member not in members:
                     members.append(member)
         tracked = list(self._tracked(block))
@@ -447,7 +474,7 @@ class Settings:
             kept = [each for each in own if each.weight == 0 or (each.check.kind, each.check.name) not in of_all]
             self.instances[member].tracked = kept + tracked
             if self.instances[member].priority == OWNER:
-                self._without_weights(self.instances[member], f"beside the priority {OWNER}", is_owner=True)
+                self._without_weights(self.instances[member], f"with priority {OWNER}", is_owner=True)
         self.groups.append(SyncGroup(name, members, self._notify(said)))
 
 
@@ -483,7 +510,7 @@ def _weighted(statement: Statement, at: int, usual: Tracked) -> Tracked:
     """Return `usual` with the `weight N [reverse]` clause that starts at word `at` of the statement."""
     words = statement.words[at:]
     if words[0] != "weight" or words[2:] not in ([], ["reverse"], ["noreverse"], ["no_reverse"]):
-        raise statement.wrong("one name a line, and perhaps 'weight NUMBER' and 'reverse'")
+        raise statement.wrong("one name per line, optionally followed by 'weight NUMBER' and 'reverse'")
     reverse = words[2] == "reverse" if words[2:] else usual.reverse
     return Tracked(statement.place, usual.check, statement.number(-254, 254, at + 1), reverse)
 

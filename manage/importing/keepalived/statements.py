@@ -42,7 +42,7 @@ class Statement(Struct):
 
     def wrong(self, expected: str) -> NotImported:
         """Return an import error that quotes this statement and describes the expected input."""
-        hint = "; no line defines that parameter" if any("$" in word for word in self.written) else ""
+        hint = "; the $ parameter in this line is not defined" if any("$" in word for word in self.written) else ""
         return NotImported((self.place, f"'{' '.join(self.written)}': expected {expected}{hint}"))
 
     def value(self, expected: str = "a value") -> str:
@@ -61,7 +61,7 @@ class Statement(Struct):
     def seconds(self) -> float:
         """Return the first argument as seconds, which may be fractional. Raises NotImported."""
         if not re.fullmatch(r"[0-9]{1,6}(\.[0-9]*)?|\.[0-9]+", self.value("seconds")):
-            raise self.wrong("seconds, as 2 or 0.5")
+            raise self.wrong("a number of seconds, such as 2 or 0.5")
         return float(self.value())
 
     def flag(self) -> bool:
@@ -99,17 +99,15 @@ def parse(lines: Sequence[Line]) -> list[Statement]:
         for word in _WORD.findall(line.text):
             here = opened[-1].inner if opened else top
             if word == '"':
-                raise NotImported((line.place, 'a " is not closed in this line'))
+                raise NotImported((line.place, 'a closing " is missing in this line'))
             if word == "{":
                 if not here or here[-1].block is not None or len(opened) >= _DEPTH_MAX:
-                    raise NotImported((line.place, "a { that begins nothing: expected a keyword before it"))
+                    raise NotImported((line.place, "unexpected {: expected a keyword before it"))
                 here[-1].block, current = [], None
                 opened.append(here[-1])
             elif word == "}":
                 if not opened:
-                    raise NotImported(
-                        (line.place, "a } that closes nothing: a { is missing above, or this is one too many")
-                    )
+                    raise NotImported((line.place, "unmatched }: remove it, or add the missing { above"))
                 opened.pop()
                 current = None
             elif current is None:
@@ -119,7 +117,5 @@ def parse(lines: Sequence[Line]) -> list[Statement]:
                 current.written.append(word)
     if opened:
         head = " ".join(opened[-1].written)
-        raise NotImported(
-            (opened[-1].place, f"the block of '{head}' is not closed: a }} is missing in it or behind it")
-        )
+        raise NotImported((opened[-1].place, f"the block of '{head}' is not closed: a }} is missing"))
     return top

@@ -43,10 +43,12 @@ class VirtualServers:
                 require_script(node, each.place, _words_of_script(each), "", AS_A_NOTICE, self._objects)
         for each in server.inner:
             if each.keyword in ("vrrp_instance", "virtual_server"):
-                raise NotImported((each.place, f"{each.keyword} stands inside another block: a }} is missing above"))
+                raise NotImported((each.place, f"{each.keyword} is inside another block: a }} is missing above"))
             if each.keyword in ("lb_algo", "lvs_sched") and each.value() not in _SCHEDULERS:
                 self._objects.note(
-                    Verdict.TO_DO, each.place, f"IPVS has no scheduler '{each.value()}': put one in the file"
+                    Verdict.TO_DO,
+                    each.place,
+                    f"IPVS has no scheduler '{each.value()}': specify a valid one in the file",
                 )
 
     def member(self, service: Service, group: str) -> list[str]:
@@ -54,9 +56,11 @@ class VirtualServers:
         servers = self._servers.get(id(service))
         if servers is None:
             return []
-        text = f"virtual servers are kept as they are; keepalived runs them, without VRRP, where {group} is"
-        other = "a node checks the real servers only while it has the addresses: after a takeover one that is down "
-        self._objects.note(Verdict.DIFFERS, None, f"{other}gets clients until its first check, unless 'alpha' is set")
+        text = f"virtual servers are unchanged; keepalived runs them without VRRP on the node where {group} is active"
+        other = "only the active node checks the real servers. After a failover, a failed real server "
+        self._objects.note(
+            Verdict.DIFFERS, None, f"{other}receives traffic until its first check, unless 'alpha' is set"
+        )
         if lacking := [node for node in service.nodes if node not in servers]:
             cause = f"{service.name} has virtual servers, but none on {', '.join(lacking)}: expected them in each file"
             raise NotImported((next(iter(servers.values()))[0].place, cause))
@@ -66,7 +70,10 @@ class VirtualServers:
     def everywhere(self) -> None:
         """Add a clone for the virtual servers that do not belong to exactly one service."""
         if servers := self._servers.get(None):
-            text = "virtual servers of a firewall mark, or of addresses of no one instance, run on all their nodes"
+            text = (
+                "virtual servers that use a firewall mark, or whose addresses do not belong to a single "
+                "instance, run on every node that defines them"
+            )
             name = self._objects.new_id("virtual-servers", may_be_taken=True)
             self._objects.clone(self._resource(name, "ipvs", servers, text), list(servers))
 
@@ -91,7 +98,7 @@ def _words_of_script(statement: Statement) -> list[str]:
     try:
         words = shlex.split(statement.value("a program"))
     except ValueError:
-        raise statement.wrong("quotes that are closed") from None
+        raise statement.wrong("a closing quote") from None
     if not words:
         raise statement.wrong("a program")
     return words
