@@ -1,4 +1,4 @@
-"""Dummy: does nothing but remember whether it runs. For tests, and as a pattern for agents of one's own."""
+"""Dummy resource agent, which only records whether it is running. It serves for tests and as a template."""
 
 import sys
 

@@ -1,7 +1,6 @@
-"""Filesystem: mounts a filesystem and unmounts it, with the processes that keep it busy where that is allowed.
+"""Filesystem resource agent: mounts and unmounts a filesystem, optionally killing the processes that keep it busy.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged.
+It accepts the parameters of the Filesystem agent in resource-agents, so existing configurations work unchanged.
 """
 
 import errno
@@ -26,22 +25,19 @@ from ocf.mounts import Mount, mounted_at, mounted_below, read_mounts
 from ocf.unmounting import Deadlines, Unmounting, claim_of, last_line
 
 _NEEDS_FSCK = frozenset({"ext2", "msdos", "vfat", "minix"})
-"""Without a journal; the others look after themselves at the mount."""
+"""Filesystem types without a journal. Other types recover automatically when they are mounted."""
 _SHARED = frozenset({"nfs", "nfs4", "cifs", "smbfs", "gfs2", "ocfs2", "glusterfs", "ceph", "lustre", "tmpfs"})
-"""May be mounted on several nodes at once."""
+"""Filesystem types that several nodes may mount at the same time."""
 _NO_DEVICE = frozenset({"tmpfs", "overlay", "proc", "sysfs", "none", ""})
 _FSCK_FAILED = 4
-"""fsck(8): below it all errors are corrected; from it on some are left, or it could not work."""
+"""The lowest fsck(8) exit status that means uncorrected errors or a failure of fsck itself."""
 
 _STOP_S = 60.0
-"""Where nobody says how long a stop may take."""
+"""The stop timeout to assume if the cluster does not supply one."""
 _FAST_STOP_S = 6.0
 _RESERVE_S = 2.0
-"""What is left of a stop's time, but not more than a third, for finding out and telling why it failed."""
+"""Time reserved for diagnosing and reporting a failed stop. At most a third of the timeout is reserved."""
 _LOOK_S = 5.0
-
-
-# The parameters of Filesystem, as configurations in the field use them.
 
 
 PARAMETERS = (
@@ -91,16 +87,16 @@ PARAMETERS = (
 )
 
 
-# The deeper monitors of Filesystem: whether the disk under a mount still reads and writes, past every cache.
+# In-depth monitors, which bypass the page cache to check that the device can still be read and written.
 
 
 _BLOCK = mmap.PAGESIZE
-"""Direct access wants address, offset and length in multiples of the device's block; none is larger than a page."""
+"""Direct I/O needs its buffer, offset and length aligned to the device's block size, which is at most a page."""
 
 
 def check_by_reading(mount: Mount) -> None:
-    """Read the first block of the mounted filesystem's device. Raises AgentError; without a device nothing is read."""
-    # the device that is mounted, and not what its name means by now
+    """Read the first block of the mount's block device, if it has one. Raise AgentError on failure."""
+    # Use the mounted device. The configured name may refer to another device by now.
     device = mount.source
     try:
         if not stat.S_ISBLK(os.stat(device).st_mode):
@@ -114,10 +110,10 @@ def check_by_reading(mount: Mount) -> None:
 
 
 def check_by_file(call: Call, mount: Mount) -> None:
-    """Write a status file through to the disk and read it back from there. Raises AgentError."""
+    """Write a status file to disk and read it back. Raise AgentError on failure."""
     path = status_path(call, mount.directory)
     content = f"{call.instance}\n".encode("utf-8", "surrogateescape")[:_BLOCK].ljust(_BLOCK, b"\0")
-    # a server may refuse direct access, and says so to others than the writer
+    # A file server may reject direct I/O without reporting the error to the writer.
     direct = mount.source.startswith("/")
     try:
         os.makedirs(os.path.dirname(path), exist_ok=True)
@@ -136,14 +132,14 @@ def check_by_file(call: Call, mount: Mount) -> None:
 
 
 def status_path(call: Call, directory: str) -> str:
-    """The status file of this node's instance."""
+    """Return the path of the status file for this resource instance on this node."""
     prefix = call.text("statusfile_prefix") or ".Filesystem_status/"
     return f"{directory}/{prefix}{call.instance}_{socket.gethostname()}"
 
 
 @contextmanager
 def _opened(path: str, flags: int, *, direct: bool) -> Iterator[int]:
-    """A descriptor without the page cache, or with it where the filesystem knows no direct access (EINVAL)."""
+    """Open a file descriptor, falling back to buffered I/O if the filesystem rejects direct I/O with EINVAL."""
     try:
         descriptor = os.open(path, flags | (os.O_DIRECT if direct else 0), 0o644)
     except OSError as error:
@@ -160,9 +156,10 @@ def _opened(path: str, flags: int, *, direct: bool) -> Iterator[int]:
 
 
 def _directory(call: Call) -> str:
-    """The mount point as the kernel's table names it.
+    """Return the mount point as it appears in the kernel's mount table.
 
-    It is looked at only when nothing is mounted there, and then not for ever: on a dead server that look would hang.
+    Resolving symbolic links hangs on an unresponsive file server. It is therefore done only if nothing is mounted on
+    the directory, and with a timeout.
     """
     given = os.path.normpath(call.text("directory"))
     if mounted_at(read_mounts(), given) is not None:
@@ -208,7 +205,7 @@ def _validate(call: Call) -> None:
 
 
 def _is_impossible(call: Call) -> bool:
-    """Whether no start can have mounted anything with these parameters. Raises AgentError where that can't be told."""
+    """Return whether the parameters rule out a successful start. Raise AgentError if this cannot be determined."""
     if not call.text("directory").startswith("/"):
         return True
     directory = _directory(call)
@@ -267,13 +264,13 @@ def _mount_command(call: Call, directory: str) -> list[str]:
         command += ["-t", fstype]
     if _options(call):
         command += ["-o", ",".join(_options(call))]
-    # `-U uuid` and `-L label` are words of the command line in this parameter
+    # `-U uuid` and `-L label` must be passed to mount as two arguments.
     device = call.text("device")
     return [*command, *(device.split() if device.startswith("-") else [device]), directory]
 
 
 def _require_device(call: Call) -> None:
-    """A local device must be there. Raises AgentError with the code that sends the resource to another node."""
+    """Check that a local device exists. If not, fail with the exit code that moves the resource to another node."""
     device = call.text("device")
     if device.startswith("/") and call.text("fstype") not in _NO_DEVICE and not os.path.exists(device):
         fail(Exit.NOT_INSTALLED, f"device {device} does not exist on this node")
@@ -312,14 +309,14 @@ def _stop(call: Call) -> Exit:
 
 
 def _time_s(call: Call) -> float:
-    """How long a stop may take."""
+    """Return the number of seconds available for a stop."""
     text = call.meta("timeout")
     time_s = int(text) / 1000 if is_number(text) and int(text) else _STOP_S
     return min(time_s, _FAST_STOP_S) if call.flag("fast_stop") else time_s
 
 
 def _part(call: Call) -> str | None:
-    """What of the filesystem the options ask for, as the kernel's table names it; None when only a mount can tell."""
+    """Return the subvolume or subdirectory that the mount options select, or None if it is given only by id."""
     part: str | None = "/"
     for option in _options(call):
         name, _, value = option.partition("=")

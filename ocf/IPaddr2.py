@@ -1,7 +1,7 @@
-"""IPaddr2: a virtual IP address, added and removed by netlink, announced to the neighbours at once.
+"""IPaddr2 resource agent: adds and removes a virtual IP address through netlink, and announces it on the network.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged; monitor_link is ours.
+It accepts the parameters of the IPaddr2 agent in resource-agents, so existing configurations work unchanged. The
+monitor_link parameter is an addition.
 """
 
 import contextlib
@@ -23,9 +23,6 @@ _LABEL_BYTES = 15
 _COLLISION_WAIT_MS = 500
 _DAD_LIMIT_S = 10
 _FOREVER = 2**32 - 1
-
-
-# The parameters of IPaddr2, as configurations in the field use them.
 
 
 _NO_EFFECT = "Accepted so that configurations move unchanged; it has no effect in this agent."
@@ -156,11 +153,11 @@ PARAMETERS = (
 
 @dataclass(frozen=True, slots=True)
 class WantedAddress:
-    """What the parameters say, as far as no kernel is needed to understand them."""
+    """The virtual IP address as the parameters specify it, before any lookup in the kernel."""
 
     ip: str
     nic: str
-    """Empty: the interface of the route to the address."""
+    """The interface name. If empty, the interface of the route to the address is used."""
     label: str
     prefix: int | None
     version: int
@@ -182,7 +179,7 @@ def _wanted(call: Call) -> WantedAddress:
 
 
 def _ip(call: Call) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
-    """The address of this instance: clones may have one each, counted from the parameter's."""
+    """Return this instance's address. With unique_clone_address, the instance number is added to `ip`."""
     try:
         ip = ipaddress.ip_address(call.text("ip"))
         number = call.meta("clone") if call.flag("unique_clone_address") else ""
@@ -212,7 +209,7 @@ def _where_possible(handler: agent.Handler, nothing: Exit) -> agent.Handler:
 
 
 def _prefix(text: str, most: int) -> int | None:
-    """A prefix length, from a number or a dotted mask; None when nothing is said."""
+    """Parse a prefix length or dotted netmask. Return None for an empty string."""
     if not text:
         return None
     try:
@@ -234,7 +231,7 @@ def _validate(call: Call) -> None:
 
 
 def _preferred_s(call: Call) -> int | None:
-    """For how long an IPv6 address is preferred as a source; None for ever."""
+    """Return the preferred lifetime of an IPv6 address in seconds, or None if it is unlimited."""
     text = call.text("preferred_lft")
     if text in ("forever", ""):
         return None
@@ -248,12 +245,12 @@ def _kernel(call: Call) -> Kernel:
 
 
 def _present(kernel: Kernel, wanted: WantedAddress) -> list[Address]:
-    """Where the address is, on the interface that is asked for if one is."""
+    """Return the kernel's entries for the address, limited to the configured interface if there is one."""
     found = kernel.addresses(wanted.ip)
     if not found or not wanted.nic:
         return [each for each in found if each.index != LOOPBACK]
     interface = kernel.interface(wanted.nic)
-    # an interface has several names, the index is its own
+    # Compare indexes, because an interface can have several names.
     return [each for each in found if interface is not None and each.index == interface.index]
 
 
@@ -274,7 +271,7 @@ def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
 
 
 def _reject_permanent(call: Call, wanted: WantedAddress, addresses: list[Address]) -> None:
-    """Fail with the exit code that prevents a start on every node, where the address would conflict with this node."""
+    """Reject a permanent address of this node, with the exit code that also prevents a start on other nodes."""
     for address in addresses:
         if reason := _why_foreign(call, wanted, address):
             fail(Exit.NOT_CONFIGURED, f"{wanted.ip} is this node's own address ({reason}). Choose an unused address")
@@ -285,11 +282,11 @@ def _removable(call: Call, kernel: Kernel, wanted: WantedAddress) -> list[Addres
 
 
 def _place(kernel: Kernel, wanted: WantedAddress) -> tuple[KernelInterface, int]:
-    """Interface and prefix length for a start. Raises AgentError where they can't be found."""
+    """Return the interface and prefix length to use. Raise AgentError if no interface can be determined."""
     interface = kernel.interface(wanted.nic) if wanted.nic else None
     if interface is None and wanted.nic:
         fail(Exit.GENERIC, f"there is no interface {wanted.nic} on this node")
-    # dumping the routes takes longer than everything else together, so it is done only when something is missing
+    # Dumping the routes takes longer than the rest of the start, so do it only if a parameter is missing.
     route = kernel.route_to(wanted.ip, interface) if interface is None or wanted.prefix is None else None
     if interface is None:
         interface = kernel.interface(route[0]) if route else None
@@ -300,7 +297,7 @@ def _place(kernel: Kernel, wanted: WantedAddress) -> tuple[KernelInterface, int]
 
 
 def _broadcast(call: Call, wanted: WantedAddress, prefix: int) -> str:
-    """The broadcast address: as given, or with the host bits set (+, the default) or cleared (-)."""
+    """Return the broadcast address: the configured one, or the address with its host bits set (+) or cleared (-)."""
     given = call.text("broadcast")
     if wanted.version == 6 or (given in ("", "+") and prefix > 30):
         return ""
@@ -316,7 +313,7 @@ def _start(call: Call) -> Exit:
         interface, prefix = _place(kernel, wanted)
         if interface.up:
             _require_link(call, interface)
-        # real servers of LVS have the address on the loopback interface too, where no neighbour sees it
+        # LVS real servers also keep the address on the loopback interface, where other hosts do not see it.
         elsewhere = [
             each.interface for each in kernel.addresses(wanted.ip) if each.index not in (interface.index, LOOPBACK)
         ]
@@ -366,7 +363,7 @@ def _add(
 
 
 def _announce(call: Call, station: arp.Station) -> None:
-    """The first announcement is out before the start counts as done; the others follow in the background."""
+    """Announce the address once before the start completes, and repeat the announcement in the background."""
     count = call.number("arp_count")
     if count <= 0:
         return
@@ -429,7 +426,7 @@ def _monitor(call: Call) -> Exit:
 
 
 def _refusals(handler: agent.Handler) -> agent.Handler:
-    """What the kernel refuses is the action's failure, with the kernel's words as its reason."""
+    """Wrap a handler so that an OSError fails the action, with the kernel's message as the exit reason."""
 
     def guarded(call: Call) -> Exit:
         try:
@@ -442,7 +439,7 @@ def _refusals(handler: agent.Handler) -> agent.Handler:
 
 
 def warm_up() -> None:
-    """Ask the kernel once, so that the library's decoders are there before processes are forked for each call."""
+    """Query the kernel once, so that pyroute2 loads its decoders before the executor forks for each operation."""
     with Kernel() as kernel:
         kernel.addresses("127.0.0.1")
         kernel.interface("lo")

@@ -1,4 +1,4 @@
-"""Stateful: like Dummy, with promotion. It runs promoted or not, remembers which, and tells its promotion score."""
+"""Stateful resource agent: a promotable Dummy that records its role and sets its promotion score."""
 
 import sys
 
@@ -10,7 +10,7 @@ from ocf.state_file import Marker
 _PROMOTED = "promoted"
 _UNPROMOTED = "unpromoted"
 _SCORES = {_PROMOTED: 10, _UNPROMOTED: 5}
-"""The one that is promoted stays so as long as it can."""
+"""Promotion scores by role. The promoted instance scores higher, so it keeps its role."""
 
 
 def _state(call: Call) -> str | None:
@@ -51,7 +51,7 @@ def _monitor(call: Call) -> Exit:
     state = _state(call)
     if state is None:
         return Exit.NOT_RUNNING
-    # again each time: scores are lost with the cluster's status, which a running resource may outlive
+    # Set the score on every monitor. It is stored in the cluster status, which a running resource can outlive.
     set_score(_SCORES.get(state, _SCORES[_UNPROMOTED]))
     return Exit.RUNNING_PROMOTED if state == _PROMOTED else Exit.OK
 

@@ -1,8 +1,10 @@
-"""Resource agents that are shipped, and the toolkit they are written with.
+"""The built-in resource agents and the toolkit for writing agents in Python.
 
-Each is an ordinary OCF agent (`python -m ocf.IPaddr2 start`), and a module with an `AGENT` that the executor runs in a
-warm process, so that an operation costs milliseconds. `agent` is the toolkit; `netlink` is the only module that knows
-pyroute2.
+Each module listed in `PROVIDERS` is an ordinary OCF agent (`python -m ocf.IPaddr2 start`). The executor runs the
+module's `AGENT` in a preloaded process, so that an operation takes only milliseconds.
+
+The modules `agent`, `page_check`, `processes`, `promotion` and `state_file` are the public toolkit. Internal support
+code is in `ocf.lib`.
 """
 
 PROVIDERS = {
@@ -24,10 +26,9 @@ PROVIDERS = {
     "track": "heartbeat",
     "vmac": "heartbeat",
 }
-"""Types that are shipped, sorted; each is a module of this package.
+"""The OCF provider of each built-in agent, sorted by agent name. Each name is a module of this package.
 
-With each the provider that has the agent of the same name elsewhere: ours is listed under it, and stands in for the
-other where that is not installed.
-Those without a namesake stand among heartbeat's, where a short name is looked for.
+An agent is listed under the provider of the upstream agent with the same name, and substitutes for that agent if it is
+not installed. Agents without an upstream counterpart use `heartbeat`, the default provider for short names.
 """
 AGENTS = tuple(PROVIDERS)

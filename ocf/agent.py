@@ -1,7 +1,7 @@
-"""The toolkit for agents in Python: parameters and actions are declared once, meta-data and checks follow from them.
+"""Toolkit for resource agents in Python. It derives metadata and validation from declared parameters and actions.
 
-Source: Open Cluster Framework resource agent API 1.1 (actions, exit codes, meta-data), and the environment that
-Pacemaker gives (OCF_RESKEY_*, OCF_RESKEY_CRM_meta_*, OCF_EXIT_REASON_PREFIX).
+It follows the Open Cluster Framework resource agent API 1.1 (actions, exit codes, metadata) and reads the environment
+that Pacemaker provides (OCF_RESKEY_*, OCF_RESKEY_CRM_meta_*, OCF_EXIT_REASON_PREFIX).
 """
 
 import os
@@ -19,7 +19,7 @@ _DEFAULT_STATE_DIRECTORY = "/run/resource-agents"
 
 
 class Exit(IntEnum):
-    """Exit codes of the API."""
+    """The exit codes of the OCF resource agent API."""
 
     OK = 0
     GENERIC = 1
@@ -34,7 +34,7 @@ class Exit(IntEnum):
 
 
 class AgentError(Exception):
-    """An action can't be done: the exit code, and the reason as a person reads it in the status."""
+    """The failure of an action, with its exit code and the exit reason to show in the cluster status."""
 
     def __init__(self, code: Exit, reason: str) -> None:
         super().__init__(reason)
@@ -43,13 +43,13 @@ class AgentError(Exception):
 
 
 def fail(code: Exit, reason: str) -> NoReturn:
-    """Give up with this exit code and reason."""
+    """Abort the action with an exit code and an exit reason."""
     raise AgentError(code, reason)
 
 
 @dataclass(frozen=True, slots=True)
 class Parameter:
-    """One instance attribute."""
+    """The declaration of an agent parameter (instance attribute)."""
 
     name: str
     short: str
@@ -59,14 +59,17 @@ class Parameter:
     required: bool = False
     unique: bool = False
     former: str = ""
-    """An older name that is still understood where the parameter is not set."""
+    """A deprecated name for the parameter, which is used if the current name is not set."""
     reloadable: bool = False
-    """Whether a changed value needs no restart: the cluster calls reload-agent, where the agent has it."""
+    """Whether a change takes effect without a restart.
+
+    The cluster then calls reload-agent, if the agent supports it.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class Action:
-    """One action with the limits that the agent advises; seconds."""
+    """The declaration of an action, with its recommended timeout and interval in seconds."""
 
     name: str
     timeout_s: int
@@ -75,12 +78,12 @@ class Action:
 
 
 class Call:
-    """One call of an agent: its parameters, checked, and what the cluster says about it."""
+    """One invocation of an agent, giving access to its parameters and to the cluster's meta attributes."""
 
     def __init__(
         self, parameters: Mapping[str, Parameter], environ: Mapping[str, str], *, tolerant: bool = False
     ) -> None:
-        """`tolerant`: a number or boolean that can't be read counts as not set."""
+        """If `tolerant` is true, an invalid integer or boolean falls back to the parameter's default."""
         self._parameters = parameters
         self._environ = environ
         self.tolerant = tolerant
@@ -90,7 +93,7 @@ class Call:
         return Call(self._parameters, self._environ)
 
     def text(self, name: str) -> str:
-        """A parameter's value, its default when it is not set; empty when there is neither."""
+        """Return a parameter's value, or its default if it is not set, or "" if it has no default."""
         declared = self._parameters[name]
         value = self._environ.get(f"OCF_RESKEY_{name}")
         if not value and declared.former:
@@ -98,7 +101,7 @@ class Call:
         return value if value is not None else declared.default or ""
 
     def number(self, name: str) -> int:
-        """An integer parameter. Raises AgentError when it is none."""
+        """Return a parameter as an integer. Raise AgentError if the value is invalid."""
         value = self.text(name)
         try:
             return int(value)
@@ -109,7 +112,7 @@ class Call:
             fail(Exit.NOT_CONFIGURED, f"parameter {name}: {value!r} is not a whole number")
 
     def flag(self, name: str) -> bool:
-        """A boolean parameter, in the spellings of the API. Raises AgentError for any other."""
+        """Return a parameter as a boolean, accepting the OCF spellings. Raise AgentError if the value is invalid."""
         value = self.text(name).lower()
         default = self._parameters[name].default if self.tolerant else None
         for each in (value, default or value):
@@ -120,38 +123,38 @@ class Call:
         fail(Exit.NOT_CONFIGURED, f"parameter {name}: {value!r} is not a boolean (true or false)")
 
     def meta(self, name: str) -> str:
-        """A value of the cluster's (`clone_max`, `interval`, …); empty when it is not set."""
+        """Return a meta attribute such as `clone_max` or `interval`, or "" if it is not set."""
         return self._environ.get(f"OCF_RESKEY_CRM_meta_{name}", "")
 
     @property
     def instance(self) -> str:
-        """The resource's id, with the instance's number in a unique clone."""
+        """The resource id. For a globally unique clone, it includes the instance number."""
         return self._environ.get("OCF_RESOURCE_INSTANCE") or "default"
 
     @property
     def is_probe(self) -> bool:
-        """Whether this monitor only asks what is there before anything was started."""
+        """Whether the call is a probe: a non-recurring monitor that discovers the resource's current state."""
         return self.meta("name") in ("", "monitor") and self.meta("interval") in ("", "0")
 
     @property
     def limit_s(self) -> float:
-        """How long the cluster lets this action take, in seconds; 20 where it does not say."""
+        """The action's timeout in seconds, or 20 if the cluster does not supply one."""
         value = self.meta("timeout")
         return int(value) / 1000 if is_number(value) else 20.0
 
     @property
     def check_level(self) -> int:
-        """OCF_CHECK_LEVEL: how deep a monitor looks."""
+        """The depth of the monitor, from OCF_CHECK_LEVEL."""
         value = self._environ.get("OCF_CHECK_LEVEL") or self._environ.get("OCF_RESKEY_OCF_CHECK_LEVEL") or "0"
         return int(value) if is_number(value) else 0
 
     @property
     def state_directory(self) -> Path:
-        """Where agents keep what must not survive a boot."""
+        """The directory for state files, which is cleared at boot."""
         return Path(self._environ.get("HA_RSCTMP") or _DEFAULT_STATE_DIRECTORY)
 
     def check(self) -> None:
-        """Raise AgentError for a required parameter that is missing, or a value of the wrong kind."""
+        """Raise AgentError if a required parameter is missing or a value has the wrong type."""
         for parameter in self._parameters.values():
             if parameter.required and not self.text(parameter.name):
                 fail(Exit.NOT_CONFIGURED, f"parameter {parameter.name} is required")
@@ -166,7 +169,10 @@ Handler = Callable[[Call], Exit]
 
 @dataclass(frozen=True, slots=True)
 class Agent:
-    """An agent's declaration. `handlers` maps actions to functions; meta-data and validate-all are made here."""
+    """The declaration of a resource agent.
+
+    `handlers` maps action names to functions. The meta-data and validate-all actions are provided automatically.
+    """
 
     name: str
     version: str
@@ -176,13 +182,15 @@ class Agent:
     actions: Sequence[Action]
     handlers: Mapping[str, Handler]
     validate: Callable[[Call], None] = field(default=lambda _: None)
-    """Raises AgentError for values that can't be right on any node."""
+    """A function that raises AgentError for parameter values that are invalid on every node."""
     tolerant: bool = False
-    """Whether stop and probe look for the resource whatever the parameters are: a stop that fails because of a wrong
-    value gets the node fenced. Their handlers see values that `validate` would have refused."""
+    """Whether stop and probe skip validation, so that their handlers may receive invalid values.
+
+    A stop that failed because of an invalid value would get the node fenced.
+    """
 
     def run(self, action: str, environ: Mapping[str, str]) -> int:
-        """Perform one action. The exit code; the reason of a failure goes to standard error."""
+        """Perform an action and return its exit code. On failure, write the exit reason to standard error."""
         if action == "meta-data":
             sys.stdout.write(self.metadata())
             return Exit.OK
@@ -211,12 +219,12 @@ class Agent:
         return code
 
     def usage(self) -> str:
-        """One line for people."""
+        """Return the one-line usage message."""
         names = [*(action.name for action in self.actions), "usage"]
         return f"usage: {self.name} {{{'|'.join(dict.fromkeys(names))}}}\n"
 
     def metadata(self) -> str:
-        """The meta-data XML."""
+        """Return the agent's OCF metadata as XML."""
         parameters = "\n".join(_parameter_xml(parameter) for parameter in self.parameters)
         actions = "\n".join(_action_xml(action) for action in self.actions)
         return f"""\
@@ -242,7 +250,7 @@ class Agent:
 
 
 def main(agent: Agent, argv: Sequence[str]) -> int:
-    """An agent's command line: the action is its only argument."""
+    """Run an agent from the command line, whose only argument is the action. Return the exit code."""
     if len(argv) != 2:
         sys.stderr.write(agent.usage())
         return Exit.ARGS

@@ -1,7 +1,6 @@
-"""anything: any program that stays in the foreground, as a service.
+"""The `anything` resource agent, which runs an arbitrary foreground program as a resource.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged.
+It accepts the parameters of the agent with the same name in resource-agents, so existing configurations work unchanged.
 """
 
 import contextlib
@@ -22,15 +21,18 @@ from ocf.state_file import head_of, read_state, write_state
 
 _SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _ENDS_AT_ONCE_S = 0.3
-"""A program that can't be executed, or does not like its options, has ended by then."""
+"""How long a start waits for an immediate exit, such as that caused by a failed exec or by invalid options."""
 _ASK_AGAIN_S = 0.2
 _RESERVE_S = 1.0
 _MARK = "OCF_RESOURCE_INSTANCE"
-"""Is in the environment of the process, and so of all that it starts."""
+"""The environment variable that identifies the resource's process and all its descendants."""
 
 
 def _state(call: Call) -> Path:
-    """Where the process is written down. No parameter names it, so that no wrong one hides what runs."""
+    """Return the state file that records the process.
+
+    The path is not configurable, so that a wrong parameter cannot hide a running process.
+    """
     return call.state_directory / f"anything-{call.instance}.state"
 
 
@@ -43,7 +45,7 @@ def _noted(call: Call) -> Process | None:
 
 
 def _running(call: Call) -> Process | None:
-    """The process: the one that was started here, or one of the same program that the pid file names."""
+    """Return the process that the agent started or, failing that, a process of the same program from the pid file."""
     noted = _noted(call)
     if noted is not None and processes.lives(noted):
         return noted
@@ -52,7 +54,7 @@ def _running(call: Call) -> Process | None:
 
 
 def _executes(pid: int, binfile: str) -> bool:
-    """Whether a process runs this program; that of a script is its interpreter, with the script among its arguments."""
+    """Return whether a process runs `binfile`, either directly or as a script passed to an interpreter."""
     if not binfile:
         return False
     try:
@@ -70,7 +72,7 @@ def _is_marked(call: Call, pid: int) -> bool:
 
 
 def _term_s(call: Call) -> float:
-    """How long a stop waits before it kills."""
+    """Return the number of seconds that a stop waits between SIGTERM and SIGKILL."""
     text = call.text("stop_timeout")
     if is_number(text):
         return float(text)
@@ -93,7 +95,7 @@ def _user(call: Call) -> pwd.struct_passwd:
 
 
 def _check_node(call: Call) -> Exit:
-    """Whether this node has what a start needs."""
+    """Check that the program, its working directory and its user exist on this node."""
     binfile, workdir = call.text("binfile"), call.text("workdir")
     if not (os.path.isfile(binfile) and os.access(binfile, os.X_OK)):
         fail(Exit.NOT_INSTALLED, f"parameter binfile: {binfile} is no program on this node")
@@ -118,7 +120,7 @@ def _start(call: Call) -> Exit:
         return Exit.OK
     _check_node(call)
     _require_free_pidfile(call)
-    _end(call, None)  # what an ended process has left behind
+    _end(call, None)  # terminate orphans from a previous run
     began = time.monotonic()
     child = _launch(call)
     process = processes.process(child.pid)
@@ -137,7 +139,7 @@ def _start(call: Call) -> Exit:
 
 
 def _launch(call: Call) -> "subprocess.Popen[bytes]":
-    """Start it in a session of its own. A shell reads the options, and opens the logs with the user's rights."""
+    """Start the program in a new session. A shell running as the user parses the options and opens the logs."""
     user = _user(call)
     logs = call.text("logfile") or os.devnull, call.text("errlogfile")
     for log in filter(None, logs):
@@ -166,7 +168,7 @@ def _launch(call: Call) -> "subprocess.Popen[bytes]":
 
 
 def _hook_fails(call: Call) -> str:
-    """Run the monitor hook; why it failed, empty when it did not."""
+    """Run monitor_hook and return an error message, or "" on success."""
     hook = call.text("monitor_hook")
     if not hook:
         return ""
@@ -178,7 +180,7 @@ def _hook_fails(call: Call) -> str:
 
 
 def _end(call: Call, process: Process | None) -> None:
-    """End it, then what it has started and left. Raises AgentError when something lives on."""
+    """Terminate the process and then its remaining descendants. Raise AgentError if any of them survives."""
     term_s = _term_s(call)
     kill_s = max(_RESERVE_S, (call.limit_s - term_s) / 2)
     left = processes.end([process] if process else [], [(SIGTERM, term_s), (SIGKILL, kill_s)])
@@ -193,7 +195,7 @@ def _end(call: Call, process: Process | None) -> None:
 def _stop(call: Call) -> Exit:
     process, noted = _running(call), _noted(call)
     _end(call, process)
-    # a file that names another process is another service's
+    # A pid file that names another process belongs to another service.
     if processes.pid_in(_pidfile(call)) in [each.pid for each in (process, noted) if each is not None]:
         _pidfile(call).unlink(missing_ok=True)
     _state(call).unlink(missing_ok=True)

@@ -1,7 +1,6 @@
-"""apache: the Apache web server, with Debian's layout or a configuration of its own.
+"""Resource agent for the Apache web server, with the distribution's configuration or a custom one.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged.
+It accepts the parameters of the apache agent in resource-agents, so existing configurations work unchanged.
 """
 
 import os
@@ -33,7 +32,7 @@ for directory in "${APACHE_RUN_DIR:+$APACHE_RUN_DIR/socks}" "$APACHE_LOCK_DIR"; 
     [ -z "$directory" ] || [ -d "$directory" ] || { mkdir -p "$directory"; chown "$APACHE_RUN_USER" "$directory"; }
 done
 """
-"""What Debian's configuration takes for granted, and what is gone after a boot."""
+"""A script that creates the runtime directories that Debian's configuration needs. A reboot removes them."""
 
 
 def _configuration(call: Call) -> str:
@@ -41,20 +40,20 @@ def _configuration(call: Call) -> str:
 
 
 def _with_variables(call: Call, script: str) -> list[str]:
-    """A script of the shell, that has the server's variables."""
+    """Return a command that runs a shell script with the variables from `envfiles`."""
     shell = f'export APACHE_CONFDIR="$1"; shift{_READ_VARIABLES}{script}'
     return ["/bin/sh", "-c", shell, "apache", os.path.dirname(_configuration(call)), call.text("envfiles")]
 
 
 def _command(call: Call, program: str, *more: str) -> list[str]:
-    """The program with its variables, its configuration, and a pid file for the case that this names none."""
+    """Return the command that runs Apache with its variables, its configuration and a fallback pid file."""
     pidfile = f"PidFile {call.state_directory}/apache-{call.instance}.pid"
     options = ["-C", pidfile, "-DSTATUS", *words_of(call, "options"), "-f", _configuration(call)]
     return [*_with_variables(call, 'exec "$@"'), program, *options, *more]
 
 
 def _make_directories(call: Call) -> None:
-    """Before the configuration is read: without its directories it counts as wrong."""
+    """Create Apache's runtime directories, without which the configuration test fails."""
     run(_with_variables(call, _MAKE_DIRECTORIES), "its directories can't be made")
 
 
@@ -69,7 +68,7 @@ def _server(call: Call) -> Server:
             fail(Exit.GENERIC, f"{program} does not tell its pid file")
         return StartCommand(_command(call, program), Path(found[1]))
 
-    # SIGWINCH: no new requests, and the end after the last one
+    # On SIGWINCH, Apache stops accepting requests and exits after finishing the current ones.
     return Server("apache", program, plan, signal.SIGWINCH, "-f", _CONFIGURATIONS)
 
 
@@ -90,13 +89,13 @@ def _validate(call: Call) -> None:
 
 
 def _check(call: Call, found: RunningServer) -> None:
-    """The page that this monitor is to look at."""
+    """Fetch and check the page that is configured for the monitor's depth."""
     if call.check_level >= 10:
         _deeper_check(call, found).run(PAGE_S)
         return
     url, match = call.text("statusurl"), call.text("testregex")
     if not url and not match:
-        # nobody has said that there is a status page: it works if it answers anything
+        # No status page is configured, so any HTTP response counts as success.
         web_server.answers(call, found, _STATUS_PAGE)
         return
     url = url or _STATUS_PAGE
@@ -218,7 +217,7 @@ AGENT = Agent(
         "start": _start,
         "stop": _stop,
         "monitor": _monitor,
-        "reload-agent": lambda _: Exit.OK,  # what can be reloaded is for monitors, which read it each time
+        "reload-agent": lambda _: Exit.OK,  # only monitors use the reloadable parameters
         "validate-all": _check_node,
     },
     validate=_validate,

@@ -1,7 +1,7 @@
-"""Telling the neighbours where an address lives now: gratuitous ARP (IPv4), unsolicited advertisements (IPv6).
+"""Announce a virtual IP address by gratuitous ARP (IPv4) or unsolicited neighbour advertisement (IPv6).
 
-Sources: RFC 826 and RFC 5227 (ARP), RFC 4861 section 7.2.6 (neighbour advertisements). ARP goes out in both forms,
-because some neighbours update their cache only by requests and others only by replies.
+ARP is sent both as a request and as a reply, because some hosts update their cache from only one of the two. See RFC
+826 and RFC 5227 (ARP), and RFC 4861 section 7.2.6 (neighbour advertisements).
 """
 
 import contextlib
@@ -29,7 +29,7 @@ _ALL_NODES = "ff02::1"
 
 @dataclass(frozen=True, slots=True)
 class Station:
-    """Where an address lives."""
+    """An IP address together with the interface and MAC address that it is bound to."""
 
     interface: str
     index: int
@@ -38,13 +38,13 @@ class Station:
 
 
 def frame(operation: int, sender: bytes, sender_ip: bytes, target: bytes, target_ip: bytes) -> bytes:
-    """An ARP packet in a broadcast Ethernet frame."""
+    """Build a broadcast Ethernet frame that contains an ARP packet."""
     header = _HEADER.pack(_BROADCAST, sender, _ETHERTYPE_ARP, 1, 0x0800, 6, 4, operation)
     return header + _BODY.pack(sender, sender_ip, target, target_ip)
 
 
 def gratuitous_frames(mac: bytes, ip: str) -> list[bytes]:
-    """Both forms of the announcement that `ip` is at `mac`."""
+    """Build the ARP request and the ARP reply that announce that `ip` is at `mac`."""
     address = socket.inet_aton(ip)
     return [
         frame(_REQUEST, mac, address, _NOBODY, address),
@@ -53,10 +53,10 @@ def gratuitous_frames(mac: bytes, ip: str) -> list[bytes]:
 
 
 class ArpAnnouncer:
-    """Tells all neighbours of a link where an address lives.
+    """Announces the MAC address of a virtual IP to all hosts on a link.
 
-    Its socket is never closed here: to close a packet socket the kernel waits for all processors, some 10 ms, which
-    the process in the background can spend better than the start of a virtual address.
+    The socket is deliberately left open. Closing a packet socket takes about 10 ms, because the kernel waits for all
+    CPUs. Leaving that to the background process makes the start faster.
     """
 
     def __init__(self, station: Station) -> None:
@@ -69,7 +69,7 @@ class ArpAnnouncer:
             self._socket.bind((station.interface, 0))
 
     def announce(self) -> None:
-        """Tell them once. Raises OSError."""
+        """Send one announcement. Raise OSError on failure."""
         station = self._station
         if ":" in station.ip:
             self._socket.sendto(_advertisement(station), (_ALL_NODES, 0, 0, station.index))
@@ -78,7 +78,7 @@ class ArpAnnouncer:
                 self._socket.send(data)
 
     def repeat_in_background(self, times: int, interval_ms: int) -> None:
-        """Tell them again, so many times, from a process of its own that nobody waits for."""
+        """Repeat the announcement `times` times from a detached process."""
         if times <= 0 or os.fork():
             return
         try:
@@ -95,7 +95,7 @@ class ArpAnnouncer:
 
 
 def holder(station: Station, wait_ms: int) -> str | None:
-    """Ask who has the address (a probe as in RFC 5227); the hardware address that answers within the time."""
+    """Send an ARP probe (RFC 5227) and return the MAC address of the host that uses the IP, or None on timeout."""
     target_ip = socket.inet_aton(station.ip)
     deadline = time.monotonic() + wait_ms / 1000
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(_ETHERTYPE_ARP)) as packet:
@@ -114,9 +114,9 @@ def holder(station: Station, wait_ms: int) -> str | None:
 
 
 def _advertisement(station: Station) -> bytes:
-    """An unsolicited neighbour advertisement that replaces what neighbours know; the kernel makes the checksum."""
+    """Build an unsolicited neighbour advertisement that overrides cached entries. The kernel adds the checksum."""
     target = socket.inet_pton(socket.AF_INET6, station.ip)
-    # without the flag hosts take a router out of their lists (RFC 4861, section 7.2.5)
+    # Without the router flag, hosts would remove a router from their default router lists (RFC 4861, section 7.2.5).
     flags = _OVERRIDE | (_ROUTER if _forwards(station.interface) else 0)
     return _ADVERTISEMENT.pack(_NEIGHBOUR_ADVERTISEMENT, 0, 0, flags, target, _TARGET_LINK_LAYER, 1, station.mac)
 

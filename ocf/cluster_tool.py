@@ -1,20 +1,20 @@
-"""The cluster's command-line tools, as agents call them."""
+"""Run the cluster's command-line tools from a resource agent."""
 
 import os
 import subprocess
 from pathlib import Path
 
 LIMIT_S = 10.0
-"""For one call; an agent's action must not hang in it."""
+"""The timeout for one tool invocation, so that a hung tool cannot block the agent's action."""
 
 
 def call_tool(name: str, *arguments: str) -> str:
-    """Run a tool, which finds the resource by OCF_RESOURCE_INSTANCE. What went wrong; empty when nothing did."""
+    """Run a tool and return an error message, or "" on success. The tool inherits OCF_RESOURCE_INSTANCE."""
     return _run(name, arguments)[1]
 
 
 def ask_tool(name: str, *arguments: str) -> str:
-    """What a tool prints; empty where it fails."""
+    """Run a tool and return its output, or "" on failure."""
     return _run(name, arguments)[0]
 
 

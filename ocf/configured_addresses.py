@@ -22,7 +22,7 @@ class Assignment(NamedTuple):
 
     ip: str
     interface: str
-    """A glob pattern."""
+    """A glob pattern for the interface name."""
     file: str
 
 

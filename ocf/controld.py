@@ -1,6 +1,6 @@
-"""controld: the daemon of the lock manager DLM, which GFS2, OCFS2 and lvmlockd need on each node.
+"""Resource agent for dlm_controld, the lock manager daemon that GFS2, OCFS2 and lvmlockd need on each node.
 
-Parameters are those of Pacemaker's agent of the same name. Source: dlm_controld(8), dlm_tool(8).
+It accepts the parameters of Pacemaker's controld agent. See dlm_controld(8) and dlm_tool(8).
 """
 
 import os
@@ -22,7 +22,7 @@ CONFIGURATION = Path("/sys/kernel/config")
 LOCKSPACES = Path("/sys/kernel/dlm")
 _LOOK_S = 0.1
 _SHARE = 0.9
-"""Of an action's time; the rest is for telling why it failed."""
+"""The fraction of an action's timeout that is spent waiting. The rest is reserved for reporting a failure."""
 _NO = ("false", "no", "off", "n", "0")
 
 
@@ -43,12 +43,15 @@ def _daemons(call: Call) -> list[Process]:
 
 
 def _lockspaces() -> str:
-    """Those that the kernel has, for people."""
+    """Return the names of the kernel's DLM lockspaces as a comma-separated list."""
     return ", ".join(sorted(each.name for each in LOCKSPACES.glob("*")))
 
 
 def _refuse_orphans() -> None:
-    """Without their daemon lockspaces can neither be left nor recovered, and the other nodes wait for this one."""
+    """Fail if lockspaces exist while dlm_controld is not running.
+
+    The node can neither leave nor recover such lockspaces, so they block the other nodes.
+    """
     if (names := _lockspaces()) and not _processes_of("dlm_controld"):
         fail(Exit.GENERIC, f"the daemon is gone and has left lockspaces ({names}): only a reset of this node ends them")
 
@@ -74,7 +77,7 @@ def _start(call: Call) -> Exit:
         _require_fencing(call)
         _prepare_kernel()
         run([call.text("daemon"), *shlex.split(call.text("args"))], f"{call.text('daemon')} does not start")
-    while not any(CONFIGURATION.glob("dlm/cluster/comms/*")):  # it tells the kernel of Corosync's members
+    while not any(CONFIGURATION.glob("dlm/cluster/comms/*")):  # the daemon registers Corosync's members here
         if not _daemons(call):
             fail(Exit.GENERIC, "the daemon ended at its start: it needs 'engine corosync'; the system's log says more")
         if time.monotonic() > deadline:
@@ -101,7 +104,10 @@ def _prepare_kernel() -> None:
 
 
 def _stop(call: Call) -> Exit:
-    """The daemon ignores the signal while it has lockspaces. It is never killed: that would leave them behind."""
+    """Send SIGTERM to dlm_controld until it exits.
+
+    The daemon ignores the signal while it has lockspaces. SIGKILL is never used, because it would orphan them.
+    """
     deadline = time.monotonic() + call.limit_s * _SHARE
     while processes.end(_daemons(call), [(signal.SIGTERM, 1.0)]):
         if time.monotonic() > deadline:

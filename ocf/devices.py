@@ -1,4 +1,4 @@
-"""Block devices as mounts use them: which one a configuration names, and whether a filesystem is active on it."""
+"""Resolve configured device names to block devices, and check whether a filesystem is active on a device."""
 
 import errno
 import os
@@ -11,24 +11,24 @@ from ocf import patience
 from ocf.mounts import Mount
 
 Number = tuple[int, int]
-"""Major and minor number."""
+"""A device's major and minor number."""
 
 _LIMIT_S = 5.0
 _TAGS = {"-U": "UUID", "--uuid": "UUID", "-L": "LABEL", "--label": "LABEL"}
 _LINKS = {"UUID": "by-uuid", "LABEL": "by-label", "PARTUUID": "by-partuuid", "PARTLABEL": "by-partlabel"}
 MACHINE = "pid:[4026531836]"
-"""The namespace of processes that a kernel begins with (linux/proc_ns.h); whoever has another is in a container."""
+"""The kernel's initial PID namespace (linux/proc_ns.h). A process in any other namespace is in a container."""
 _REGISTERS = {"ext2": "ext4", "ext3": "ext4", "ext4": "ext4", "xfs": "xfs", "btrfs": "btrfs", "f2fs": "f2fs"}
-"""Types that keep a directory in /sys/fs for each active filesystem, and its place."""
+"""For each filesystem type that lists its active filesystems in /sys/fs, the name of its subdirectory there."""
 
 
 def disk_types() -> frozenset[str]:
-    """Types of filesystems known to the kernel that lie on a block device."""
+    """Return the kernel's filesystem types that use a block device."""
     return frozenset(line[1:] for line in _known_types() if line.startswith("\t"))
 
 
 def kernel_types() -> frozenset[str]:
-    """All types of filesystems known to the kernel."""
+    """Return all filesystem types that the kernel supports."""
     return frozenset(line.partition("\t")[2] for line in _known_types())
 
 
@@ -37,7 +37,7 @@ def _known_types() -> list[str]:
 
 
 def tag_of(device: str) -> tuple[str, str] | None:
-    """The tag and its value where a device is named by one: `-U …`, `--label=…`, `UUID=…`."""
+    """Parse a device given as `-U …`, `--label=…` or `UUID=…` into a tag and a value. Return None for other forms."""
     name, separator, value = device.partition("=")
     if not separator or " " in name:
         name, separator, value = device.partition(" ")
@@ -48,10 +48,10 @@ def tag_of(device: str) -> tuple[str, str] | None:
 
 
 def numbers_of(device: str, *, search: bool = False) -> frozenset[Number] | None:
-    """The block devices that this parameter means; None where that can't be told now.
+    """Return the numbers of the block devices that a `device` parameter refers to, or None if they are unknown.
 
-    An image file means the loop devices made from it, which may be none. `search` looks for a tag on all disks where
-    no link in /dev names it.
+    An image file refers to its loop devices, of which there may be none. With `search`, all disks are scanned for a
+    UUID or label that has no link in /dev.
     """
     path = path_of(device, search=search)
     if path is None or not path.startswith("/"):
@@ -65,7 +65,7 @@ def numbers_of(device: str, *, search: bool = False) -> frozenset[Number] | None
 
 
 def numbers_shown(mount: Mount) -> frozenset[Number] | None:
-    """The block devices of a mounted filesystem; None when it has none, or none that can be told."""
+    """Return the numbers of a mount's block devices, or None if it has none or they cannot be determined."""
     if mount.major:
         return frozenset({mount.filesystem})
     if not mount.source.startswith("/dev/"):
@@ -74,15 +74,16 @@ def numbers_shown(mount: Mount) -> frozenset[Number] | None:
     if status is None or not stat.S_ISBLK(status.mode):
         return None
     number = (os.major(status.rdev), os.minor(status.rdev))
-    # btrfs may lie on several, of which the table names one
+    # A btrfs filesystem can span several devices, but the mount table shows only one.
     members = (_members(each) for each in Path("/sys/fs/btrfs").glob("*/devices"))
     return next((each for each in members if number in each), frozenset({number}))
 
 
 def active(numbers: Iterable[Number], fstype: str) -> str | None:
-    """The device that a filesystem is still active on, though it may be mounted nowhere that anybody sees; or None.
+    """Return a device that still has an active filesystem, even without a visible mount, or None.
 
-    In a container this can't be told: another node of the cluster, on the same kernel, may rightly have the disk.
+    In a container the result is always None, because another cluster node on the same kernel may legitimately use the
+    disk.
     """
     if os.readlink("/proc/self/ns/pid") != MACHINE:
         return None
@@ -101,12 +102,12 @@ def _is_active(name: str, place: Path, fstype: str) -> bool:
         return any(register.glob(f"*/devices/{name}"))
     if kind is not None and register.is_dir():
         return (register / name).is_dir()
-    # a volume, a RAID or a path of a multipath device may claim it without any filesystem
+    # LVM, RAID or multipath can hold a device exclusively although no filesystem is mounted.
     return not any((place / "holders").glob("*")) and _is_claimed(f"/dev/{name.replace('!', '/')}")
 
 
 def _is_claimed(path: str) -> bool:
-    """Whether somebody has the device for itself, as a mounted filesystem does (open(2), O_EXCL on block devices)."""
+    """Return whether a block device is held exclusively, as by a mounted filesystem. See O_EXCL in open(2)."""
     try:
         os.close(os.open(path, os.O_RDONLY | os.O_EXCL | os.O_NONBLOCK))
     except OSError as error:
@@ -115,7 +116,7 @@ def _is_claimed(path: str) -> bool:
 
 
 def path_of(device: str, *, search: bool = False) -> str | None:
-    """The device's path where it is named by a tag; None where that can't be told now."""
+    """Return the path of a device, resolving a UUID or label. Return None if it cannot be resolved."""
     tag = tag_of(device)
     if tag is None:
         return device
@@ -126,7 +127,7 @@ def path_of(device: str, *, search: bool = False) -> str | None:
     if not search:
         return None
     try:
-        # without its cache, which may be older than the disk
+        # Bypass blkid's cache, which may be out of date.
         found = patience.run(["blkid", "-c", os.devnull, "-l", "-o", "device", "-t", f"{name}={value}"], _LIMIT_S)
     except FileNotFoundError:
         return None
@@ -134,7 +135,7 @@ def path_of(device: str, *, search: bool = False) -> str | None:
 
 
 def _encoded(value: str) -> str:
-    """A label as udev writes it in a name (libblkid, blkid_encode_string)."""
+    """Escape a label as udev does for link names (blkid_encode_string in libblkid)."""
     return "".join(
         each if each.isalnum() or each in "#+-.:=@_" else "".join(f"\\x{byte:02x}" for byte in each.encode())
         for each in value
@@ -143,17 +144,17 @@ def _encoded(value: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class _Status:
-    """What there is to know of a file without opening it."""
+    """The stat(2) data and real path of a file."""
 
     mode: int
     rdev: int
     identity: tuple[int, int]
     path: str
-    """Without symbolic links."""
+    """The path with symbolic links resolved."""
 
 
 def _status(path: str) -> _Status | None:
-    """None when it is not there, or hangs: an image may lie on a dead server."""
+    """Return a file's status, or None if it is missing or stat hangs, as on an unresponsive file server."""
     text = _ask_status(path) if path.startswith("/dev/") else patience.answer(lambda: _ask_status(path), _LIMIT_S)
     if not text:
         return None
@@ -176,7 +177,7 @@ def _loops_of(image: _Status) -> Iterator[Number]:
             number = _read_number(entry.parents[1] / "dev")
         except OSError:
             continue
-        # an image that was replaced by a new file is still in use under its name
+        # If the image file was replaced, the loop device still uses the deleted file under the same name.
         if backing.removesuffix(" (deleted)") == image.path or _is_file(backing, image):
             yield number
 
@@ -194,7 +195,7 @@ def _read_number(entry: Path) -> Number:
 
 
 def _members(directory: Path) -> frozenset[Number]:
-    """The numbers of the disks of one btrfs."""
+    """Return the device numbers of the disks of a btrfs filesystem."""
     numbers = set()
     for entry in directory.iterdir():
         try:

@@ -1,7 +1,7 @@
-"""exportfs: directories that the kernel's NFS server gives to clients.
+"""Resource agent that exports directories through the kernel's NFS server.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged. The table of exports is read, and changed by exportfs(8) alone.
+It accepts the parameters of the exportfs agent in resource-agents, so existing configurations work unchanged. The agent
+reads the export table directly, but changes it only through exportfs(8).
 """
 
 import ipaddress
@@ -29,14 +29,14 @@ _FSID = re.compile(r"fsid=[^,]*,?")
 _RESERVE_S = 1.0
 
 
-# The table of NFS exports that exportfs(8) keeps and the mount daemon reads: a line for each directory and client.
+# The export table, which exportfs(8) writes and mountd reads. It has one line per directory and client.
 
 
 ETAB = Path("/var/lib/nfs/etab")
 
 
 class Export(NamedTuple):
-    """A directory and for whom it is there."""
+    """A directory and the client that it is exported to."""
 
     directory: str
     client: str
@@ -66,7 +66,7 @@ def _configured() -> list[Export]:
 
 
 def _line_of(wanted: Export, table: Collection[Export]) -> Export | None:
-    """The line that means this export: exportfs writes a host down by the name that it finds for it."""
+    """Find an export in the export table, where exportfs lists a host under its canonical name."""
     client = wanted.client.replace("[", "").replace("]", "")
     here = [each for each in table if each.directory == wanted.directory]
     for export in here:
@@ -79,7 +79,7 @@ def _line_of(wanted: Export, table: Collection[Export]) -> Export | None:
 
 
 def _is_host(client: str) -> bool:
-    """Whether it is one host, by name or address, and no network, pattern or group."""
+    """Return whether a client specification is a single host, as opposed to a network, wildcard or netgroup."""
     try:
         ipaddress.ip_address(client)
     except ValueError:
@@ -91,7 +91,7 @@ def _is_host(client: str) -> bool:
 
 
 def _wanted(call: Call) -> list[Export]:
-    """What the parameters ask for; nothing where they name no directory or no client."""
+    """Return the exports that the parameters specify. The list is empty if the directory or client is missing."""
     client = call.text("clientspec").strip()
     if client.count(":") > 1 and "[" not in client:
         address, slash, prefix = client.partition("/")
@@ -104,7 +104,7 @@ def _state(call: Call) -> Path:
 
 
 def _noted(call: Call) -> list[Export]:
-    """What was exported by this resource, whatever its parameters say by now."""
+    """Return the exports that a start recorded in the state file. The parameters may have changed since."""
     lines = (read_state(_state(call)) or "").splitlines()
     return [Export(*line.split("\t", 1)) for line in lines if "\t" in line]
 
@@ -141,7 +141,7 @@ def _validate(call: Call) -> None:
 
 
 def _check_node(call: Call) -> Exit:
-    """Whether this node has what a start needs."""
+    """Check that the directories exist and that exportfs is installed on this node."""
     for export in _wanted(call):
         if not os.path.isdir(export.directory):
             fail(Exit.NOT_INSTALLED, f"parameter directory: {export.directory} is no directory on this node")
@@ -150,7 +150,7 @@ def _check_node(call: Call) -> Exit:
 
 
 def _exportfs(*arguments: str) -> str:
-    """What the program complains of, as its exit code is good for some errors too; empty when it does not."""
+    """Run exportfs and return its error message, or "" on success. It exits with 0 after some errors."""
     try:
         done = subprocess.run(
             [_PROGRAM, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
@@ -166,7 +166,7 @@ def _fsid(call: Call, number: int) -> str:
 
 
 def _options(call: Call, number: int) -> str:
-    """The export's options; the fsid is the parameter's, counted on for further directories."""
+    """Return the options for an export. Each additional directory gets the next higher fsid."""
     fsid = _fsid(call, number)
     others = _FSID.sub("", call.text("options")).strip(", ")
     return f"{others},fsid={fsid}" if others else f"fsid={fsid}"
@@ -182,7 +182,7 @@ def _start(call: Call) -> Exit:
     for number, export in enumerate(wanted):
         if _line_of(export, _exported()) is None:
             said = _exportfs("-o", _options(call, number), f"{export.client}:{export.directory}")
-            # it may be in the table in spite of an error, which only the stop after this one takes back
+            # The export may be in the table despite an error. The stop that follows a failed start removes it.
             if said or _line_of(export, _exported()) is None:
                 fail(
                     Exit.GENERIC,
@@ -203,14 +203,14 @@ def _stop(call: Call) -> Exit:
         if _line_of(export, _exported()) is not None:
             fail(Exit.GENERIC, f"{export.directory} is still exported to {export.client}: {said}")
     if present:
-        _exportfs("-f")  # the kernel's own copy keeps a filesystem busy
+        _exportfs("-f")  # the kernel's export cache keeps the filesystem busy
         _let_go(call, present, begun + call.limit_s - _RESERVE_S)
     _state(call).unlink(missing_ok=True)
     return Exit.OK
 
 
 def _let_go(call: Call, exports: Sequence[Export], deadline: float) -> None:
-    """Have the kernel drop locks, and wait until NFSv4 clients can hold nothing any more, where that is asked for."""
+    """Release the clients' locks and wait for their NFSv4 leases to expire, if the parameters request it."""
     unlock, lease = _KERNEL / "unlock_filesystem", _KERNEL / "nfsv4leasetime"
     if call.flag("unlock_on_stop") and unlock.exists():
         for export in exports:
@@ -251,7 +251,10 @@ def _clients(file: Path) -> list[str]:
 
 
 def _keep_clients(call: Call, directory: str) -> None:
-    """Keep the list of NFSv3 clients with the directory, so that it moves along. Written only when it has changed."""
+    """Save the list of NFSv3 clients in the exported directory, so that it survives a failover.
+
+    The file is written only if the list has changed.
+    """
     backup = _backup(call, directory)
     if backup is None or not backup.parent.is_dir():
         return
@@ -259,7 +262,7 @@ def _keep_clients(call: Call, directory: str) -> None:
     if lines != _clients(backup):
         try:
             backup.write_text("".join(f"{line}\n" for line in lines), encoding="utf-8", errors="surrogateescape")
-        except OSError as error:  # a directory may be exported that can only be read
+        except OSError as error:  # the exported directory may be read-only
             sys.stderr.write(f"the clients of {directory} can't be kept in {backup}: {error.strerror}\n")
 
 

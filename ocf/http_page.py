@@ -1,7 +1,7 @@
-"""Asks a web server of this node for a page.
+"""A minimal HTTP client for monitoring a web server on the local node.
 
-Small on purpose: monitors run it all day long, and the library's client takes longer to import than the answer to come.
-Source: RFC 1945 (HTTP/1.0, where a page ends with the connection).
+Monitors run frequently, and importing the standard library's client takes longer than the request. This client uses
+HTTP/1.0 (RFC 1945), in which the response ends when the connection closes.
 """
 
 import base64
@@ -22,12 +22,12 @@ _LOOPBACK = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
 
 
 class PageError(Exception):
-    """No answer came; the text says why."""
+    """A request produced no usable HTTP response. The message gives the reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """What the server answered."""
+    """An HTTP response."""
 
     status: int
     text: str
@@ -35,13 +35,13 @@ class Page:
 
     @property
     def good(self) -> bool:
-        """Whether the server gave what was asked for."""
+        """Whether the status code indicates success (2xx)."""
         return 200 <= self.status < 300
 
 
 @dataclass(frozen=True, slots=True)
 class Url:
-    """The parts of an address."""
+    """The components of a URL."""
 
     scheme: str
     host: str
@@ -51,7 +51,7 @@ class Url:
 
 
 def read_url(text: str) -> Url:
-    """Take a URL apart. Raises PageError for what is none of http or https."""
+    """Parse an http or https URL. Raise PageError for anything else."""
     found = _URL.fullmatch(text)
     if found is None or not found[3] or any(each.isspace() for each in text):
         raise PageError(f"{text!r} is no URL: expected http://HOST[:PORT]/PATH")
@@ -62,10 +62,10 @@ def read_url(text: str) -> Url:
 
 
 def fetch(text: str, limit_s: float, user: str = "") -> Page:
-    """The page at a URL, after redirections within the same host. Raises PageError.
+    """Fetch a URL, following redirects within the same host. Raise PageError on failure.
 
-    The request comes from the loopback address: status pages are often for that alone, and no other node's server can
-    answer in the place of this one's. `user`: NAME:PASSWORD.
+    The request is sent from the loopback address. Status pages are often restricted to that address, and it ensures
+    that another node's server cannot respond instead. `user` has the form NAME:PASSWORD.
     """
     deadline = time.monotonic() + limit_s
     url = read_url(text)
@@ -85,7 +85,7 @@ def fetch(text: str, limit_s: float, user: str = "") -> Page:
 
 
 def _ask(url: Url, user: str, deadline: float) -> bytes:
-    """What the server sends."""
+    """Send a GET request and return the raw response."""
     host = f"[{url.host}]" if ":" in url.host else url.host
     head = [f"GET {url.path} HTTP/1.0", f"Host: {host}:{url.port}", "User-Agent: pacekeeper", "Connection: close"]
     if user:
@@ -110,7 +110,7 @@ def _ask(url: Url, user: str, deadline: float) -> bytes:
 
 @contextlib.contextmanager
 def _connection(url: Url, deadline: float) -> Iterator[socket.socket]:
-    """Connected from the loopback address, to the first address of the host where that works."""
+    """Connect from the loopback address, trying each address of the host in turn."""
     wrong: OSError = OSError(f"{url.host} has no address")
     for family, _, _, _, address in socket.getaddrinfo(url.host, url.port, type=socket.SOCK_STREAM):
         with socket.socket(family, socket.SOCK_STREAM) as plain:
@@ -127,7 +127,7 @@ def _connection(url: Url, deadline: float) -> Iterator[socket.socket]:
 
 
 def _encrypted(plain: socket.socket) -> socket.socket:
-    # the question is whether our own server answers, not who it says that it is
+    # The monitor checks only that the local server responds, so the certificate is not verified.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE

@@ -1,4 +1,4 @@
-"""Echo requests to many addresses at once, IPv4 and IPv6."""
+"""Ping many IPv4 and IPv6 addresses in parallel."""
 
 import contextlib
 import os
@@ -12,14 +12,14 @@ from ipc.echo import EchoSocket
 
 _SO_BINDTODEVICE = 25
 TARGETS_MAX = 1024
-"""Addresses at once; each has its own sequence number."""
+"""The maximum number of addresses per call. Each address has its own ICMP sequence number."""
 
 SocketAddress = tuple[str, int] | tuple[str, int, int, int]
 
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """An address as getaddrinfo gives it."""
+    """An address to ping, as returned by getaddrinfo."""
 
     family: socket.AddressFamily
     address: SocketAddress
@@ -27,7 +27,7 @@ class Target:
 
 @dataclass(frozen=True, slots=True)
 class EchoSchedule:
-    """How often an address is asked, how long apart, and how long the last question may remain without an answer."""
+    """The number of echo requests per address, the interval between them, and the timeout for the last reply."""
 
     attempts: int
     interval_s: float
@@ -35,10 +35,10 @@ class EchoSchedule:
 
 
 def answering(targets: list[Target], patience: EchoSchedule, source: str = "") -> set[int]:
-    """Which of the targets (their indexes) answer.
+    """Ping the targets and return the indexes of those that reply.
 
-    `source`: an address of this node or an interface that the requests leave by. Raises OSError where this process may
-    not ask at all, or has no such source.
+    `source` is the local address or interface to send from. Raise OSError if the source does not exist or the process
+    is not permitted to send ICMP.
     """
     assert len(targets) <= TARGETS_MAX, "the caller bounds them"
     waiting = set(range(len(targets)))
@@ -60,7 +60,7 @@ def answering(targets: list[Target], patience: EchoSchedule, source: str = "") -
 
 
 def _listen(doors: Iterable[EchoSocket], waiting: set[int], limit_s: float) -> None:
-    """Take those that answer out of `waiting`, until none is left or the time is over."""
+    """Receive echo replies and remove their targets from `waiting`, until it is empty or the timeout expires."""
     by_number = {door.socket.fileno(): door for door in doors}
     poller = select.poll()
     for number in by_number:
@@ -74,7 +74,7 @@ def _listen(doors: Iterable[EchoSocket], waiting: set[int], limit_s: float) -> N
 
 
 def _has_ipv6() -> bool:
-    """The kernel may have been started without it."""
+    """Return whether IPv6 is enabled in the kernel."""
     return os.path.exists("/proc/net/if_inet6")
 
 
@@ -86,7 +86,7 @@ def _open(family: socket.AddressFamily, source: str, stack: contextlib.ExitStack
 
 
 def _leave_by(door: EchoSocket, source: str) -> None:
-    """An address binds the socket of its own family; an interface's name binds both."""
+    """Bind a socket to a source interface, or to a source address if that is of the socket's family."""
     family = _family_of(source)
     if family is None:
         door.socket.setsockopt(socket.SOL_SOCKET, _SO_BINDTODEVICE, source.encode())

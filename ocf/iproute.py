@@ -1,4 +1,4 @@
-"""The program `ip`: for what people write in its words, which only it knows in full."""
+"""Run ip(8), for parameters that users write in its syntax."""
 
 import os
 import subprocess
@@ -8,7 +8,7 @@ from ocf.system_programs import SYSTEM_PATH
 
 
 def ip(*words: str) -> "subprocess.CompletedProcess[str]":
-    """Run it, whatever it answers. Raises AgentError where it is not installed."""
+    """Run ip(8) without checking its exit status. Raise AgentError if it is not installed."""
     try:
         return subprocess.run(
             ["ip", *words],

@@ -1,4 +1,4 @@
-"""ipvs: the kernel's virtual servers and the checks of their real servers, by a keepalived that runs no VRRP."""
+"""Resource agent for IPVS load balancing. It runs keepalived's health checker without VRRP."""
 
 import contextlib
 import os
@@ -17,7 +17,7 @@ from ocf.system_programs import SYSTEM_PATH
 
 _KERNELS_TABLE = Path("/proc/net/ip_vs")
 _SETTLE_S = 0.5
-"""The checker writes its pid before it reads its file, and ends where it can't use that."""
+"""How long a start waits for keepalived to exit. The checker writes its pid before it reads its configuration."""
 _LOOK_S = 0.05
 _PIDS = {"--pid": "pid", "--checkers_pid": "checker.pid", "--vrrp_pid": "vrrp.pid", "--bfd_pid": "bfd.pid"}
 
@@ -39,7 +39,7 @@ def _checker(call: Call, parent: Process) -> Process | None:
 
 
 def _program(call: Call) -> str:
-    """Raises AgentError where this node lacks what a start needs."""
+    """Return the path of keepalived. Raise AgentError if the program or its configuration file is missing."""
     found = shutil.which(call.text("program"), path=SYSTEM_PATH)
     if found is None:
         fail(Exit.NOT_INSTALLED, f"{call.text('program')} is not installed on this node")
@@ -81,7 +81,7 @@ def _start(call: Call) -> Exit:
 
 
 def _explain(call: Call, program: str, code: int) -> None:
-    """Raises AgentError with the reason why it has ended at once."""
+    """Raise AgentError with the reason why keepalived exited during startup."""
     if not _KERNELS_TABLE.exists():
         fail(Exit.NOT_INSTALLED, "this node's kernel has no IPVS: the module ip_vs can't be loaded")
     said = patience.run([program, "--config-test", f"--use-file={call.text('config')}"], call.limit_s / 4).output
@@ -93,7 +93,7 @@ def _explain(call: Call, program: str, code: int) -> None:
 
 def _stop(call: Call) -> Exit:
     if (noted := _noted(call)) is not None:
-        # The checker takes the virtual servers out of the kernel as it ends, also where its parent was killed.
+        # The checker removes the virtual servers from the kernel when it exits, even if its parent was killed.
         both = [noted, *filter(None, [_checker(call, noted)])]
         if left := processes.end(both, [(SIGTERM, call.limit_s / 2), (SIGKILL, call.limit_s / 4)]):
             fail(Exit.GENERIC, f"process {left[0].pid} did not end, not even killed")

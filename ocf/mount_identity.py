@@ -1,4 +1,4 @@
-"""Whether a mount is the one that a resource's parameters mean."""
+"""Determine whether an existing mount matches the parameters of a Filesystem resource."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -10,16 +10,19 @@ from ocf.mounts import Mount, is_within
 
 @dataclass(frozen=True, slots=True)
 class WantedMount:
-    """What is to be mounted."""
+    """The mount that a Filesystem resource is configured to create."""
 
     device: str
     fstype: str
     bind: bool
-    """A directory, with what is mounted there, is to be seen at a second place."""
+    """Whether the resource is a bind mount."""
 
 
 def is_surely_other(mount: Mount, wanted: WantedMount, mounts: Sequence[Mount]) -> bool:
-    """Whether a mount is certainly not the wanted one; in doubt it is. `mounts` is the table that it is from."""
+    """Return whether a mount is certainly not the configured one.
+
+    If in doubt, return False. `mounts` is the mount table that contains `mount`.
+    """
     if wanted.bind:
         return _is_other_tree(mount, wanted.device, mounts)
     if is_other_type(wanted.fstype, mount.fstype, devices.kernel_types()):
@@ -31,15 +34,16 @@ def is_surely_other(mount: Mount, wanted: WantedMount, mounts: Sequence[Mount]) 
         return False
     theirs = devices.numbers_shown(mount)
     if theirs is None:
-        # a node in /dev may be gone while its disk is still mounted
+        # The device node may have disappeared while the disk is still mounted.
         return not mount.source.startswith("/")
     return ours.isdisjoint(theirs)
 
 
 def _is_other_tree(mount: Mount, directory: str, mounts: Sequence[Mount]) -> bool:
-    """Whether a whole filesystem is mounted that is none of those on the way to the directory that is to be bound.
+    """Return whether a mount cannot be a bind mount of `directory`.
 
-    A part of a filesystem is a bind mount, perhaps of one that has been unmounted at its own place.
+    That is certain only if it mounts the root of a filesystem that is not on the path to `directory`. A mount of a
+    subtree may be a bind mount whose source has since been unmounted.
     """
     on_the_way = {each.filesystem for each in mounts if is_within(directory, each.directory)}
     return mount.root == "/" and mount.filesystem not in on_the_way

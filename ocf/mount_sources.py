@@ -1,14 +1,14 @@
-"""Whether the kernel's table shows what a configuration names: by type and by name, as far as these can be compared.
+"""Compare a configured filesystem type and source with an entry in the kernel's mount table.
 
-The table has the words of whoever mounted it. Helpers change them (names of monitors become addresses, backslashes
-slashes), so that a difference counts only where both sides speak the same language. In doubt it is the same.
+Mount helpers rewrite sources. For example, they replace the names of Ceph monitors with addresses, and backslashes with
+slashes. A difference therefore counts only if both sides use the same notation. If in doubt, they are considered equal.
 """
 
 import ipaddress
 from collections.abc import Collection
 
 NETWORK = frozenset({"nfs", "nfs4", "efs", "cifs", "smbfs", "smb3", "ceph", "glusterfs", "lustre", "rozofs", "cvfs"})
-"""Types whose data is on a server, which may be dead."""
+"""Network filesystem types, whose server may be unresponsive."""
 _FAMILIES = (
     frozenset({"ext2", "ext3", "ext4", "ext4dev"}),
     frozenset({"nfs", "nfs4", "efs"}),
@@ -19,18 +19,18 @@ _FAMILIES = (
 )
 _ANY_TYPE = frozenset({"", "none", "auto"})
 _ONE_HOST = frozenset({"nfs", "nfs4"})
-"""The name of the server is in the table as it was given; the others choose among several or write addresses."""
+"""Types for which the mount table shows the server name as given. Others may show an address or another server."""
 
 
 def is_network(fstype: str) -> bool:
-    """Whether umount may need force: its server, or the process that serves it, may be dead (umount(8), -f)."""
+    """Return whether a filesystem type depends on a server or FUSE process, and so may need `umount -f`."""
     return fstype in NETWORK or fstype == "fuse" or fstype.startswith("fuse.")
 
 
 def is_other_type(wanted: str, shown: str, kernel_types: Collection[str]) -> bool:
-    """Whether a mount of type `shown` can't come from `mount -t wanted`.
+    """Return whether `mount -t wanted` cannot have produced a mount of type `shown`.
 
-    Only for types that the kernel knows by that name: behind any other stands a helper, which mounts what it likes.
+    This can be decided only for types that the kernel knows. For other types, a mount helper may mount anything.
     """
     if wanted in _ANY_TYPE or wanted not in kernel_types or shown.startswith("fuse"):
         return False
@@ -38,7 +38,7 @@ def is_other_type(wanted: str, shown: str, kernel_types: Collection[str]) -> boo
 
 
 def is_other_source(fstype: str, given: str, shown: str) -> bool:
-    """Whether two names of something on a server, or in a pool, surely mean different things."""
+    """Return whether two network shares or ZFS datasets are certainly different."""
     if fstype in ("cifs", "smbfs", "smb3") or given.startswith(("//", "\\\\")):
         return _is_other_share(given, shown)
     if fstype == "zfs":
@@ -52,7 +52,7 @@ def is_other_source(fstype: str, given: str, shown: str) -> bool:
 
 
 def _export(name: str) -> tuple[str, str] | None:
-    """Servers and path of `server:/path`, `server:volume`, `a,b:/path` and ceph's `user@cluster.name=/path`."""
+    """Split `server:/path`, `server:volume`, `a,b:/path` or Ceph's `user@cluster.name=/path` into servers and path."""
     if name.startswith("/"):
         return None
     for separator in (":/", "=/", ":"):
@@ -67,12 +67,15 @@ def _is_other_share(given: str, shown: str) -> bool:
     theirs = shown.replace("\\", "/").strip("/").casefold().split("/")
     if len(ours) < 2 or len(theirs) < 2 or not shown.startswith(("//", "\\\\")):
         return False
-    # what follows the share may be told as an option instead
+    # Ignore the path below the share, which can also be given as a mount option.
     return ours[1] != theirs[1] or _is_other_host(ours[0], theirs[0])
 
 
 def _is_other_host(one: str, other: str) -> bool:
-    """An address and a name can't be compared, nor a short name with a full one beyond its first word."""
+    """Return whether two hosts are certainly different.
+
+    An address cannot be compared with a name. A short name is compared with the first label of a qualified name.
+    """
     addresses = [_address(name) for name in (one, other)]
     if None not in addresses:
         return addresses[0] != addresses[1]

@@ -1,4 +1,4 @@
-"""Which processes keep mounts busy, in whatever namespace they live."""
+"""Find the processes, in any namespace, that keep a mount busy."""
 
 import contextlib
 import os
@@ -20,24 +20,25 @@ _MAPPED = re.compile(r"^(\S+) \S+ \S+ \S+ \d+ +(/.*)$", re.MULTILINE)
 
 @dataclass(frozen=True, slots=True)
 class BusyMounts:
-    """The mounts whose users are looked for."""
+    """The mounts for which to find the processes that use them."""
 
     numbers: frozenset[int]
-    """Theirs: what a process holds is compared by them, and never by a path, which means something else elsewhere."""
+    """The mount ids. Open files are matched by mount id, because paths differ between namespaces."""
     filesystems: frozenset[tuple[int, int]]
-    """Filesystems of which every use counts, by mounts that no table has any more too (umount -l)."""
+    """Filesystems for which any use counts, even through a mount that was detached with `umount -l`."""
     known: frozenset[int]
-    """The numbers of all mounts in all tables."""
+    """The ids of all mounts in all namespaces."""
     namespaces: frozenset[str]
-    """Other mount namespaces that only end with their last process, as their mounts can't be taken from them."""
+    """Other mount namespaces in which unmounting is impossible, so that all their processes must exit."""
     table: tuple[Mount, ...]
-    """Our own table, to see which paths must not be touched."""
+    """The agent's own mount table, used to avoid accessing paths on network filesystems."""
 
 
 def users_of(busy: BusyMounts) -> list[int]:
-    """Processes with a working directory, root, program, open or mapped file there; not ourselves nor who called us.
+    """Return the processes whose working directory, root, executable, open files or mapped files are on the mounts.
 
-    Some files are looked at, which may hang on somebody else's dead server: then less is found, and nothing wrong.
+    The agent and its ancestors are excluded. If the search hangs on an unresponsive file server, it is repeated without
+    accessing any file. That may miss processes, but reports no false ones.
     """
     spared = {1, *_ourselves()}
     said = patience.answer(lambda: " ".join(map(str, _search(busy, spared, touch=True))), _LIMIT_S)
@@ -47,24 +48,24 @@ def users_of(busy: BusyMounts) -> list[int]:
 
 
 def signal_all(pids: list[int], number: signal.Signals) -> None:
-    """Signal these processes; those that are gone already are fine."""
+    """Send a signal to the processes, ignoring those that have already exited."""
     for pid in pids:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, number)
 
 
 def lives(pid: int) -> bool:
-    """Whether the process is there and has not ended (a zombie holds nothing any more)."""
+    """Return whether a process exists and is not a zombie."""
     return _state(pid)[0] not in ("Z", "X")
 
 
 def parent_of(pid: int) -> int:
-    """Who started it; 0 when it is gone."""
+    """Return the pid of a process's parent, or 0 if the process no longer exists."""
     return int(_state(pid)[1])
 
 
 def _state(pid: int) -> tuple[str, str]:
-    """State and parent, as proc(5) has them; those of a dead process when it is gone."""
+    """Return a process's state and parent pid from /proc, or ("X", "0") if it no longer exists."""
     try:
         text = Path(f"/proc/{pid}/stat").read_text(encoding="utf-8", errors="replace")
     except OSError:
@@ -74,7 +75,7 @@ def _state(pid: int) -> tuple[str, str]:
 
 
 def _ourselves() -> Iterator[int]:
-    """This process and those that wait for it: executor and supervisor, or the shell where somebody tries the agent."""
+    """Yield the pids of this process and its ancestors, such as the executor or the administrator's shell."""
     pid = os.getpid()
     while pid > 0:
         yield pid
@@ -94,7 +95,7 @@ def _search(busy: BusyMounts, spared: set[int], *, touch: bool) -> Iterator[int]
 
 
 def _mapped(process: str) -> list[str]:
-    """One link for each file that is mapped, the program among them."""
+    """Return a /proc link for each file that a process has mapped, including its executable."""
     try:
         text = Path(f"/proc/{process}/maps").read_text(encoding="utf-8", errors="surrogateescape")
     except OSError:
@@ -107,7 +108,7 @@ def _leads_there(busy: BusyMounts, process: str, link: str, touch: bool) -> bool
     try:
         holder = mount_of(busy.table, os.readlink(link))
         if not touch or (holder is not None and is_network(holder.fstype)):
-            # the name is right in our own namespace alone, but for what lies hidden below a mount point
+            # Match by path. That is valid only in our own namespace, and not for files hidden under a mount point.
             return holder is not None and holder.number in busy.numbers and _is_in(process, {_namespace("self")})
         descriptor = os.open(link, os.O_PATH)
     except OSError:
@@ -126,7 +127,7 @@ def _opens(busy: BusyMounts, process: str, touch: bool) -> bool:
     for number in files:
         link = f"/proc/{process}/fd/{number}"
         with contextlib.suppress(OSError):
-            # pipes and sockets have other names
+            # Skip pipes and sockets.
             if os.readlink(link).startswith("/"):
                 mount = _mount_number(f"/proc/{process}/fdinfo/{number}")
                 if _is_there(busy, mount, partial(os.stat, link) if touch else None):

@@ -1,7 +1,7 @@
-"""What is mounted in every mount namespace of this machine, and unmounting in one that is not ours.
+"""List and remove mounts in all mount namespaces of the machine.
 
-Containers, and services with mounts of their own, keep a copy of what was mounted when they began: it outlives the
-unmounting here, and keeps the device in use.
+Containers and sandboxed services get copies of the mounts that existed when they started. A copy can survive the
+unmounting of the original and keep the device in use.
 """
 
 import ctypes
@@ -21,38 +21,38 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 @dataclass(frozen=True, slots=True)
 class MountTable:
-    """A table of mounts, and a process that sees it."""
+    """The mount table as one process sees it."""
 
     process: str
-    """Its id; `self` for our own table."""
+    """The process id, or `self` for the agent's own table."""
     namespace: str
-    """The name of its mount namespace, as its link in /proc has it."""
+    """The mount namespace, as named by /proc/PID/ns/mnt."""
     mounts: tuple[Mount, ...]
 
     @property
     def is_ours(self) -> bool:
-        """Whether it is our own namespace."""
+        """Whether this is the table of the agent's own namespace."""
         return self.process == _OURSELVES
 
     @property
     def may_end(self) -> bool:
-        """Whether all its processes may be ended to free its mounts: it is neither ours nor the machine's own."""
+        """Whether the namespace's processes may be killed to free its mounts: it is neither the agent's nor init's."""
         try:
             return not self.is_ours and self.namespace != os.readlink("/proc/1/ns/mnt")
         except OSError:
             return False
 
     def follows(self, mount: Mount) -> bool:
-        """Whether the mount goes when the one that it is a copy of is unmounted."""
+        """Return whether unmounting the original mount propagates to this copy."""
         return any(parent.number == mount.parent and parent.passes_on for parent in self.mounts)
 
     def __str__(self) -> str:
-        """Where it is, to be appended to a directory's name."""
+        """Return a phrase that identifies the namespace, to follow a directory name in a message."""
         return "" if self.is_ours else f" in the mount namespace of process {describe(int(self.process))}"
 
 
 def all_views() -> list[MountTable]:
-    """Our own view first, then one for each other namespace, and for each root directory that is used in it."""
+    """Return the agent's own mount table, followed by one for each root directory in each other namespace."""
     own = os.readlink("/proc/self/ns/mnt")
     views = [MountTable(_OURSELVES, own, tuple(read_mounts()))]
     seen = set()
@@ -66,21 +66,24 @@ def all_views() -> list[MountTable]:
                 views.append(MountTable(str(pid), namespace, tuple(read_mounts(str(pid)))))
                 seen.add(place)
         except OSError:
-            continue  # it has ended, or is a kernel thread's
+            continue  # the process has exited or is a kernel thread
     return views
 
 
 def unmount_there(view: MountTable, directory: str) -> str:
-    """Unmount what this process sees at the directory; why that failed, empty when it is done.
+    """Unmount a directory in another namespace. Return an error message, or "" on success.
 
-    By the system call: a container need not have the command.
+    This uses the system call directly, because a container may not have the umount command.
     """
     said = patience.answer(lambda: _unmount_in(view.process, directory), _LIMIT_S)
     return "the kernel did not answer" if said is None else said
 
 
 def _unmount_in(process: str, directory: str) -> str:
-    """Only for a process that ends after it: it stays in the other namespace."""
+    """Enter a process's mount namespace and unmount a directory.
+
+    Call this only in a disposable child, because it does not leave the namespace again.
+    """
     namespace = os.open(f"/proc/{process}/ns/mnt", os.O_RDONLY)
     root = os.open(f"/proc/{process}/root", os.O_PATH)
     if _libc.setns(namespace, _CLONE_NEWNS) != 0:
@@ -93,7 +96,7 @@ def _unmount_in(process: str, directory: str) -> str:
 
 
 def describe(pid: int) -> str:
-    """A process as people look for it: id and name."""
+    """Return a process's id and name, for use in messages."""
     try:
         return f"{pid} ({Path(f'/proc/{pid}/comm').read_text(encoding='utf-8', errors='replace').strip()})"
     except OSError:

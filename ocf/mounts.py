@@ -1,4 +1,4 @@
-"""What is mounted where, from the kernel's table; nothing here touches a filesystem that may hang."""
+"""Parse and search the kernel's mount table, without accessing filesystems that might hang."""
 
 import re
 from collections.abc import Sequence
@@ -13,30 +13,30 @@ class Mount:
     """One line of /proc/PID/mountinfo (proc(5))."""
 
     number: int
-    """The mount's own, the same in the table of every process that sees it."""
+    """The mount id, which is the same for every process that sees the mount."""
     parent: int
-    """The number of the mount that this one is mounted on."""
+    """The id of the parent mount."""
     directory: str
     source: str
     fstype: str
     root: str
-    """What of the filesystem is mounted; not `/` for a bind mount of a part."""
+    """The mounted directory within the filesystem. It differs from `/` for a bind mount of a subtree."""
     major: int
     minor: int
-    """The filesystem's device; a major number of 0 is made up for one that has none (btrfs too)."""
+    """The device number. The major number is 0 for btrfs and for filesystems without a device."""
     options: str
-    """Those of the filesystem, as the kernel writes them."""
+    """The superblock options, as the kernel reports them."""
     passes_on: bool
-    """Whether what is unmounted on it elsewhere goes here too: it is shared, or follows a shared one."""
+    """Whether unmount events propagate to this mount, because it is a shared or slave mount."""
 
     @property
     def filesystem(self) -> tuple[int, int]:
-        """The same for all mounts of one filesystem, whatever part they show."""
+        """The device number, which is the same for all mounts of one filesystem."""
         return self.major, self.minor
 
 
 def parse_mountinfo(text: str) -> list[Mount]:
-    """The mounts in the order of the table."""
+    """Parse the text of a mountinfo file, keeping its order."""
     mounts = []
     for line in text.splitlines():
         head, separator, tail = line.partition(" - ")
@@ -61,35 +61,35 @@ def parse_mountinfo(text: str) -> list[Mount]:
 
 
 def read_mounts(process: str = "self") -> list[Mount]:
-    """What this process, or another one, sees mounted. Raises OSError when that one is gone."""
+    """Return the mounts that a process sees. Raise OSError if the process no longer exists."""
     return parse_mountinfo(Path(f"/proc/{process}/mountinfo").read_text(encoding="utf-8", errors="surrogateescape"))
 
 
 def mounted_at(mounts: Sequence[Mount], directory: str) -> Mount | None:
-    """What is on top at this directory."""
+    """Return the topmost mount on a directory, or None."""
     found = [mount for mount in mounts if mount.directory == directory]
     covered = {mount.parent for mount in found}
-    # the order of the table says nothing of a mount that was moved here
+    # The table order does not reflect the stacking order if a mount was moved here.
     return next((mount for mount in reversed(found) if mount.number not in covered), None)
 
 
 def mounted_below(mounts: Sequence[Mount], directory: str) -> list[Mount]:
-    """What is mounted below this directory, in the order in which it can be unmounted."""
+    """Return the mounts below a directory, deepest first, which is the order for unmounting."""
     below = [mount for mount in mounts if mount.directory != directory and is_within(mount.directory, directory)]
     return sorted(below, key=lambda mount: -mount.directory.count("/"))
 
 
 def mount_of(mounts: Sequence[Mount], path: str) -> Mount | None:
-    """The mount that this path, without symbolic links, lies on."""
+    """Return the mount that contains a path. The path must not contain symbolic links."""
     holding = [mount for mount in mounts if is_within(path, mount.directory)]
     return max(enumerate(holding), key=lambda each: (len(each[1].directory), each[0]))[1] if holding else None
 
 
 def is_within(path: str, directory: str) -> bool:
-    """Whether the path is the directory or lies below it."""
+    """Return whether a path is the directory itself or is inside it."""
     return path == directory or path.startswith(directory.rstrip("/") + "/")
 
 
 def unescape(text: str) -> str:
-    """Undo the table's octal escapes (blank, tab, newline, backslash)."""
+    """Decode the mount table's octal escapes for space, tab, newline and backslash."""
     return _ESCAPE.sub(lambda match: chr(int(match[1], 8)), text)

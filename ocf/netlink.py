@@ -1,7 +1,7 @@
-"""The kernel's addresses, interfaces and routes: the one module that knows pyroute2.
+"""Query and change IP addresses, interfaces and routes through netlink. Only this module imports pyroute2.
 
-Of pyroute2 this uses the message codecs over a plain socket: its own socket class brings an event loop for each
-conversation, which costs a virtual address more time than everything else that it does.
+It uses pyroute2's message codecs over a plain socket. The socket class of pyroute2 creates an event loop, which takes
+longer than all the rest of starting a virtual IP.
 """
 
 import errno
@@ -32,7 +32,7 @@ _DUMP_INTERRUPTED = 0x10
 _SET_LINK = 19
 _HEADER = struct.Struct("=IHHII")
 _DUMPS = 20
-"""How often a dump is asked for again when something changes meanwhile."""
+"""The maximum number of attempts at a dump that concurrent changes interrupt."""
 
 _IFF_UP = 0x1
 _IFF_LOOPBACK = 0x8
@@ -48,7 +48,7 @@ _KERNEL_PROTOCOLS = (1, 2, 3)
 _NO_NAMESPACE = (errno.ENOENT, errno.EINVAL)
 _FOREVER = 2**32 - 1
 _NAME_BYTES = 15
-"""Only alternative names may be longer."""
+"""The maximum length of an interface name. Only alternative names may be longer."""
 _MAIN_TABLE = 254
 _UNICAST = 1
 _READ_BYTES = 256 * 1024
@@ -60,11 +60,11 @@ LOOPBACK = 1
 
 
 class KernelRefused(OSError):
-    """The kernel said no; `strerror` says why."""
+    """The kernel rejected a netlink request. `strerror` gives the reason."""
 
 
 class NoSuchNamespace(KernelRefused):
-    """The name does not refer to a network namespace."""
+    """The named network namespace does not exist."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,11 +74,11 @@ class KernelInterface:
     name: str
     index: int
     up: bool
-    """Administratively up."""
+    """Whether the interface is administratively up."""
     mac: bytes
-    """Hardware address; empty where it has none of six bytes."""
+    """The MAC address, or empty if the interface has no six-byte link-layer address."""
     resolves: bool
-    """Whether neighbours are resolved on it by ARP or neighbour discovery."""
+    """Whether the interface uses ARP or neighbour discovery."""
     has_link: bool = True
     kind: str = ""
     """The type of a virtual interface, such as macvlan."""
@@ -86,11 +86,11 @@ class KernelInterface:
 
 @dataclass(frozen=True, slots=True)
 class Address:
-    """An address that an interface has."""
+    """An IP address that is assigned to an interface."""
 
     ip: str
     peer: str
-    """The other end's on a point-to-point link, else the address itself."""
+    """The peer's address on a point-to-point link, otherwise the same as `ip`."""
     prefix: int
     interface: str
     index: int
@@ -114,7 +114,7 @@ class _Message(Protocol):
 
 
 class _Conversation:
-    """A route netlink socket: one question, its answers."""
+    """A route netlink socket that handles one request at a time."""
 
     def __init__(self) -> None:
         self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE)
@@ -124,7 +124,7 @@ class _Conversation:
         self._sequence = 0
 
     def ask(self, kind: int, flags: int, message: Any) -> list[_Message]:  # noqa: ANN401
-        """Send a request, collect what answers it. Raises OSError with the kernel's error code."""
+        """Send a request and return its replies. Raise OSError with the kernel's error code on failure."""
         header = message["header"]
         header["type"], header["flags"], header["pid"] = kind, flags | _REQUEST, 0
         for _ in range(_DUMPS):
@@ -139,13 +139,13 @@ class _Conversation:
         raise OSError(errno.EINTR, "the kernel's tables change all the time")
 
     def order(self, kind: int, body: bytes) -> None:
-        """Send an order that is encoded already. Raises OSError with the kernel's error code."""
+        """Send an encoded request and wait for its acknowledgement. Raise OSError on failure."""
         self._sequence += 1
         self._socket.send(_HEADER.pack(_HEADER.size + len(body), kind, _REQUEST | _ACK, self._sequence, 0) + body)
         self._answers(_ACK)
 
     def _answers(self, flags: int) -> list[_Message] | None:
-        """What answers the last request; None for a dump during which something changed: it may lack entries."""
+        """Return the replies to the last request, or None if a dump was interrupted and may be incomplete."""
         answers: list[_Message] = []
         whole = True
         while True:
@@ -164,15 +164,14 @@ class _Conversation:
                     return answers
 
     def close(self) -> None:
-        """Close the socket."""
         self._socket.close()
 
 
 class Kernel:
-    """A netlink socket; use as a context manager."""
+    """A netlink connection to the kernel's network configuration. Use it as a context manager."""
 
     def __init__(self, namespace: str = "") -> None:
-        """Open it, in the named network namespace if one is given. Raises KernelRefused."""
+        """Open the connection, in the named network namespace if given. Raise `KernelRefused` on failure."""
         try:
             if namespace:
                 if not os.path.isfile(os.path.join(netns.NETNS_RUN_DIR, namespace)):
@@ -193,7 +192,7 @@ class Kernel:
         self._kernel.close()
 
     def addresses(self, ip: str) -> list[Address]:
-        """Every place where this address is configured."""
+        """Return every assignment of an IP address to an interface."""
         family = socket.AF_INET6 if ":" in ip else socket.AF_INET
         wanted = socket.inet_pton(family, ip)
         found = []
@@ -204,19 +203,19 @@ class Kernel:
         newest_first = messages if family == socket.AF_INET6 else messages[::-1]
         oldest = {(message["index"], message["scope"]): message for message in newest_first}
         for message in messages:
-            # on a point-to-point link IFA_ADDRESS is the peer's
+            # On a point-to-point link, IFA_ADDRESS is the peer's address.
             text = message.get_attr("IFA_LOCAL") or message.get_attr("IFA_ADDRESS")
             if text is not None and socket.inet_pton(family, text) == wanted:
                 found.append(self._address(message, text, first=oldest[message["index"], message["scope"]] is message))
         return found
 
     def own_addresses(self) -> list[str]:
-        """All of this machine but the loopback's, those of IPv4 first."""
+        """Return all IP addresses of the machine, IPv4 first, except those on the loopback interface."""
         found = [each for each in self._kernel.ask(_GET_ADDRESS, _DUMP, ifaddrmsg()) if each["index"] != LOOPBACK]
         return [each.get_attr("IFA_LOCAL") or each.get_attr("IFA_ADDRESS") for each in found]
 
     def interface(self, name: str) -> KernelInterface | None:
-        """The interface of this name, which may be an alternative one."""
+        """Return the interface with this name or alternative name, or None."""
         question = ifinfmsg()
         question["attrs"] = [("IFLA_IFNAME" if len(name) <= _NAME_BYTES else "IFLA_ALT_IFNAME", name)]
         try:
@@ -227,9 +226,9 @@ class Kernel:
             raise KernelRefused(error.errno, f"{name}: {error.strerror}") from error
 
     def route_to(self, ip: str, interface: KernelInterface | None = None) -> tuple[str, int] | None:
-        """Interface and prefix length of the most specific route of the main table that covers the address.
+        """Return the interface and prefix length of the most specific route to an address in the main table.
 
-        A default route names its interface, but no network: its prefix length is that of a single host.
+        A default route does not identify a network, so the prefix length of a single host is returned for it.
         """
         family = socket.AF_INET6 if ":" in ip else socket.AF_INET
         wanted = socket.inet_pton(family, ip)
@@ -254,7 +253,7 @@ class Kernel:
         noprefixroute: bool,
         preferred_s: int | None = None,
     ) -> None:
-        """Add an address; one that is there already stays. Raises KernelRefused."""
+        """Add an address to an interface unless it is already there. Raise `KernelRefused` on failure."""
         flags = (_IFA_F_NODAD if nodad else 0) | (_IFA_F_NOPREFIXROUTE if noprefixroute else 0)
         attributes: list[tuple[str, object]] = [("IFA_LOCAL", ip), ("IFA_ADDRESS", ip)]
         attributes += [("IFA_BROADCAST", broadcast)] if broadcast else []
@@ -272,7 +271,7 @@ class Kernel:
                 raise KernelRefused(error.errno, f"{ip}/{prefix} on {interface.name}: {error.strerror}") from error
 
     def remove(self, address: Address) -> None:
-        """Remove an address, and no other one; one that is gone already is fine. Raises KernelRefused."""
+        """Remove an address if it exists, keeping the others in its subnet. Raise `KernelRefused` on failure."""
         attributes: list[tuple[str, object]] = [("IFA_LOCAL", address.ip), ("IFA_ADDRESS", address.peer)]
         message = _address_message(address.index, address.ip, address.prefix, attributes)
         try:
@@ -284,9 +283,9 @@ class Kernel:
 
     @contextmanager
     def _promoting(self, address: Address) -> Iterator[None]:
-        """For a moment the removal of an address leaves the others of its network where they are."""
+        """Temporarily enable promote_secondaries, so that removing an address keeps the others in its subnet."""
         if ":" in address.ip:
-            yield  # there it always does
+            yield  # IPv6 has no secondary addresses
             return
         with _alone():
             on = self._promotes(address.index)
@@ -350,7 +349,7 @@ class Kernel:
         )
 
     def _routes(self, family: int) -> Iterator[tuple[int, int, bytes]]:
-        """(prefix length, interface's index, network) of each unicast route of the main table."""
+        """Yield the prefix length, interface index and network of each unicast route in the main table."""
         empty = bytes(16 if family == socket.AF_INET6 else 4)
         question = rtmsg()
         question["family"] = family
@@ -375,15 +374,15 @@ def _covers(network: bytes, prefix: int, ip: bytes) -> bool:
     return int.from_bytes(network, "big") >> bits == int.from_bytes(ip, "big") >> bits
 
 
-# Removing an IPv4 address without the others of its network.
+# Removing an IPv4 address while keeping the other addresses in its subnet.
 #
-# The kernel calls the first address of a network on an interface primary and the others secondary. With the primary
-# one all others go, unless the interface's setting promote_secondaries is on, which is off by default. It is on for
-# the moment of a removal, and then as it was: in the same step of the kernel one of the others takes the first one's
-# place, and all keep their flags, labels, lifetimes and routes. To put them back afterwards would leave clients and
-# monitors of the other addresses without them for a while, and lose routes that name them.
+# The first address of a subnet on an interface is primary, and the others are secondary. Removing the primary address
+# also removes the secondary ones, unless promote_secondaries is enabled, which it is not by default. We enable it for
+# the duration of the removal. The kernel then promotes a secondary address atomically, and all addresses keep their
+# flags, labels, lifetimes and routes. Adding them back afterwards would interrupt their clients and monitors, and would
+# lose the routes that refer to them.
 #
-# The setting is changed by netlink, because /proc/sys is read-only in many containers.
+# The setting is changed through netlink, because /proc/sys is read-only in many containers.
 
 
 # linux/if_link.h, linux/ip.h
@@ -394,7 +393,7 @@ _NESTED = 0x8000
 
 
 def _promotion_order(index: int, *, promote: bool) -> bytes:
-    """The body of the RTM_SETLINK message that sets it on this interface (rtnetlink(7))."""
+    """Build the body of an RTM_SETLINK message that sets promote_secondaries on an interface. See rtnetlink(7)."""
     value = _attribute(_PROMOTE_SECONDARIES, struct.pack("=I", promote))
     inet = _attribute(socket.AF_INET | _NESTED, _attribute(_INET_CONF | _NESTED, value))
     return struct.pack("=BxHiII", socket.AF_UNSPEC, 0, index, 0, 0) + _attribute(_AF_SPEC | _NESTED, inet)
@@ -402,7 +401,7 @@ def _promotion_order(index: int, *, promote: bool) -> bytes:
 
 @contextmanager
 def _alone() -> Iterator[None]:
-    """One at a time in this network namespace: else one would take the setting back while another still needs it."""
+    """Lock the network namespace, so that one agent cannot reset promote_secondaries while another needs it."""
     descriptor = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX)
@@ -412,5 +411,5 @@ def _alone() -> Iterator[None]:
 
 
 def _attribute(kind: int, value: bytes) -> bytes:
-    """All values here are whole words, so that nothing has to be filled up."""
+    """Encode a netlink attribute. The value's length must be a multiple of four, because no padding is added."""
     return struct.pack("=HH", 4 + len(value), kind) + value

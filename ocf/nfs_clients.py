@@ -1,7 +1,7 @@
-"""The NFSv3 clients that hold locks: kept over a takeover, and told to reclaim them.
+"""Preserve the list of NFSv3 lock holders across a failover, and notify them to reclaim their locks.
 
-statd has a file for each in `sm`; those in `sm.bak` are yet to be told. A client believes only a word that comes from
-the address that it has mounted. Source: statd(8), sm-notify(8).
+statd keeps one file per client in `sm`. Clients in `sm.bak` still have to be notified. A client accepts a notification
+only from the address that it mounted. See statd(8) and sm-notify(8).
 """
 
 import os
@@ -20,14 +20,17 @@ STATE = Path("/var/lib/nfs")
 HOST = re.compile(r"[\w:][\w.:-]*", re.ASCII)
 _HOLDING, _UNTOLD = "sm", "sm.bak"
 _BY_ADDRESS = "notify"
-"""Has a directory for each address, as sm-notify wants it. In statd's own it would also take away the files of clients
-that have come since the start, which statd does not write a second time."""
+"""The directory that holds one sm-notify state directory per source address.
+
+In statd's own directory, sm-notify would also remove the files of clients that connected after the start, and statd
+would not write them again.
+"""
 _HOSTS = Path("/etc/hosts")
 _TOLD_AT_BOOT = Path("/run/sm-notify.pid")
 
 
 def addresses_of(call: Call, parameter: str) -> list[str]:
-    """The addresses or names of a parameter. Raises AgentError for anything else."""
+    """Return the IP addresses or host names listed in a parameter. Raise AgentError for an invalid entry."""
     found = call.text(parameter).replace(",", " ").split()
     for address in found:
         if not HOST.fullmatch(address):
@@ -36,15 +39,15 @@ def addresses_of(call: Call, parameter: str) -> list[str]:
 
 
 def own_directory() -> Path:
-    """statd's: distributions differ."""
+    """Return statd's state directory, which differs between distributions."""
     return STATE / "statd" if (STATE / "statd").is_dir() else STATE
 
 
 def hold_back() -> None:
-    """Before the server starts: who held locks is yet to be told, and not by the system.
+    """Queue the lock holders for notification and suppress the system's sm-notify. Call this before the server starts.
 
-    The system's sm-notify speaks from the node's own address and forgets the clients then; where it finds none, it ends
-    the grace period. It does nothing where its pid file is there.
+    The system's sm-notify would send from the node's own address and then discard the client list. If it found no
+    clients, it would end the grace period. It does nothing if its pid file exists.
     """
     keep()
     for file in (own_directory() / _HOLDING).iterdir():
@@ -53,12 +56,12 @@ def hold_back() -> None:
 
 
 def keep() -> None:
-    """Before the server stops, at which the kernel has statd forget its clients."""
+    """Save the list of lock holders. Call this before the server stops, because stopping clears statd's list."""
     _copy_files(own_directory() / _HOLDING, own_directory() / _UNTOLD)
 
 
 def make_directories(directory: Path, owner: os.stat_result) -> None:
-    """Those that statd and sm-notify need, for their user, whose number may differ between nodes."""
+    """Create the directories for statd and sm-notify and set their owner, whose uid may differ between nodes."""
     for name in (_HOLDING, _UNTOLD):
         (directory / name).mkdir(parents=True, exist_ok=True)
     (directory / "state").touch()
@@ -67,7 +70,7 @@ def make_directories(directory: Path, owner: os.stat_result) -> None:
 
 
 def owner() -> os.stat_result:
-    """Of statd's files on this node. Raises AgentError where it is not installed."""
+    """Return the stat result that identifies statd's user on this node. Raise AgentError if it is not installed."""
     try:
         return (own_directory() / _HOLDING).stat()
     except FileNotFoundError:
@@ -76,7 +79,7 @@ def owner() -> os.stat_result:
 
 
 def tell(addresses: Sequence[str], options: Sequence[str]) -> None:
-    """Have the clients told from each address, or from the node's own without any. It goes on in the background."""
+    """Start sm-notify for each source address, or for the node's own address if none is given."""
     end_telling()
     untold, user = own_directory() / _UNTOLD, owner()
     directories = {address: STATE / _BY_ADDRESS / (address or "node") for address in addresses or [""]}
@@ -92,7 +95,11 @@ def tell(addresses: Sequence[str], options: Sequence[str]) -> None:
 
 
 def _from(address: str, directory: Path, command: Sequence[str]) -> list[str]:
-    """sm-notify refuses an address that has no name. So it sees a file of hosts in which that is its own name."""
+    """Return the sm-notify command for a source address.
+
+    The program rejects an address without a host name, so it gets a private /etc/hosts in which the address is its own
+    name.
+    """
     try:
         ip_address(address)
     except ValueError:
@@ -104,7 +111,10 @@ def _from(address: str, directory: Path, command: Sequence[str]) -> list[str]:
 
 
 def end_telling() -> None:
-    """End what still calls clients that do not answer: it keeps the disk busy. Their files stay for the next time."""
+    """Terminate sm-notify processes that are still retrying, because they keep the shared disk busy.
+
+    The files of unreachable clients remain for the next start.
+    """
     found = [processes.process(int(name)) for name in os.listdir("/proc") if name.isdecimal() and _tells(int(name))]
     if left := processes.end([each for each in found if each is not None], [(SIGTERM, 2.0), (SIGKILL, 5.0)]):
         fail(Exit.GENERIC, f"process {left[0].pid} did not end, not even killed")
@@ -123,7 +133,7 @@ def _copy_files(source: Path, target: Path) -> None:
         try:
             user = file.stat()
             shutil.copy(file, target)
-        except FileNotFoundError:  # statd has forgotten it in this instant
+        except FileNotFoundError:  # statd has just removed the client
             continue
         os.chown(target / file.name, user.st_uid, user.st_gid)
         _to_disk(target / file.name)

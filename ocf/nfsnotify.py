@@ -1,7 +1,6 @@
-"""nfsnotify: tells NFSv3 clients to reclaim their locks, once the address that they know is on this node.
+"""Resource agent that notifies NFSv3 clients to reclaim their locks once the virtual IP is on this node.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged.
+It accepts the parameters of the nfsnotify agent in resource-agents, so existing configurations work unchanged.
 """
 
 import sys

@@ -1,8 +1,10 @@
-"""nfsserver: the kernel's NFS server, by the units of the system, with its clients' locks on a disk that moves along.
+"""Resource agent that runs the kernel's NFS server through systemd and keeps its lock state on shared storage.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged. A client gets its locks back where the next server knows of it (nfsdcld for NFSv4, statd for NFSv3) and is
-the same server to it (RFC 8881, 8.4.2.1: the scope, which Linux takes from the name of the host).
+It accepts the parameters of the nfsserver agent in resource-agents, so existing configurations work unchanged.
+
+A client can reclaim its locks after a failover under two conditions. The new server must have a record of the client
+(nfsdcld for NFSv4, statd for NFSv3). It must also report the same server scope (RFC 8881, 8.4.2.1), which Linux derives
+from the host name.
 """
 
 import os
@@ -20,12 +22,12 @@ from ocf.system_programs import run
 
 _SERVER, _MOUNTD, _STATD, _TRACKING = "nfs-server.service", "nfs-mountd.service", "rpc-statd.service", "nfsdcld.service"
 _UNITS = (_SERVER, _MOUNTD, _STATD, _TRACKING, "nfs-idmapd.service", "var-lib-nfs-rpc_pipefs.mount")
-"""All that keep something open in the directory of the state."""
+"""The systemd units that keep files open in the NFS state directory."""
 _NEEDED = ("rpcbind.service", "rpcbind.socket", "run-rpc_pipefs.mount")
 _RUNTIME = Path("/run/systemd/system")
 _THREADS = Path("/proc/fs/nfsd/threads")
 _ORDER = "[Unit]\nBefore=heartbeat.service pacekeeper-remoted.service\n"
-"""At a shutdown the cluster stops the server, behind its address."""
+"""A systemd drop-in that lets the cluster stop the NFS server, after its virtual IP, during a system shutdown."""
 _SCOPE = """\
 [Service]
 ExecStart=
@@ -53,7 +55,7 @@ def _check_node(_: Call) -> Exit:
 
 
 def _states() -> dict[str, str]:
-    """Of the units: active, inactive, failed, …"""
+    """Return the systemd ActiveState of each NFS unit."""
     said = run(["systemctl", "show", "--value", "--property=ActiveState", *_UNITS], "systemd does not answer")
     return dict(zip(_UNITS, said.split(), strict=False))
 
@@ -63,7 +65,7 @@ def _serves() -> bool:
 
 
 def _is_bound(call: Call) -> bool:
-    """Whether the server's state is the one that moves along."""
+    """Return whether the NFS state directory is the shared one, nfs_shared_infodir."""
     try:
         return STATE.samefile(call.text("nfs_shared_infodir"))
     except OSError:
@@ -71,7 +73,10 @@ def _is_bound(call: Call) -> bool:
 
 
 def _cannot_have_started(call: Call) -> bool:
-    """Return whether the parameters are invalid and no start has left a trace. A running server is the machine's."""
+    """Return whether the parameters are invalid and there is no sign of a start.
+
+    In that case, a running NFS server does not belong to the resource.
+    """
     try:
         call.strict().check()
         _validate(call)
@@ -112,7 +117,7 @@ def _start(call: Call) -> Exit:
     _check_node(call)
     if _serves() and _monitor(call) == Exit.OK:
         return Exit.OK
-    _stop_units()  # what runs already has the node's own state open
+    _stop_units()  # running units have the node's local state directory open
     if call.text("nfs_shared_infodir") and not _is_bound(call):
         _bind(Path(call.text("nfs_shared_infodir")))
     nfs_clients.hold_back()
@@ -131,7 +136,7 @@ def _bind(shared: Path) -> None:
         (shared / "v4recovery").mkdir(parents=True, exist_ok=True)
         nfs_clients.make_directories(shared / nfs_clients.own_directory().relative_to(STATE), owner)
         (shared / "rmtab").touch()
-        (shared / "etab").write_bytes(b"")  # what is exported is said anew, by the resources behind this one
+        (shared / "etab").write_bytes(b"")  # the exportfs resources recreate the exports
     except OSError as error:
         fail(Exit.GENERIC, f"parameter nfs_shared_infodir: {error.filename}: {error.strerror}")
     run(["mount", "--bind", str(shared), str(STATE)], f"{shared} can't be put at {STATE}")
@@ -148,7 +153,10 @@ def _write_drop_ins(scope: str) -> None:
 
 
 def _remove_drop_ins() -> None:
-    """Before a stop, which would wait for the end of heartbeat.service where that waits for this stop."""
+    """Remove the systemd ordering drop-ins before a stop.
+
+    Otherwise, during a shutdown, the units would wait for heartbeat.service, which is waiting for this stop.
+    """
     if files := [_drop_in(unit) for unit in _UNITS if _drop_in(unit).exists()]:
         for file in files:
             file.unlink()
@@ -163,7 +171,7 @@ def _stop_units() -> None:
     _remove_drop_ins()
     if busy := [unit for unit, state in _states().items() if state not in ("inactive", "failed")]:
         run(["systemctl", "stop", *busy], "it does not stop")
-    if _serves():  # started without its unit
+    if _serves():  # started outside systemd
         run(["rpc.nfsd", "0"], "it does not stop")
 
 
@@ -172,7 +180,7 @@ def _stop(call: Call) -> Exit:
         return Exit.OK
     try:
         nfs_clients.keep()
-    except OSError as error:  # a disk that has failed must not keep the server from stopping
+    except OSError as error:  # a failed disk must not prevent the stop
         sys.stderr.write(f"the clients that hold locks can't be kept: {error}\n")
     nfs_clients.end_telling()
     _stop_units()

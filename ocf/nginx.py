@@ -1,7 +1,6 @@
-"""nginx: the nginx web and proxy server, with Debian's layout or a configuration of its own.
+"""Resource agent for the nginx web and proxy server, with the distribution's configuration or a custom one.
 
-Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
-unchanged.
+It accepts the parameters of the nginx agent in resource-agents, so existing configurations work unchanged.
 """
 
 import os
@@ -26,7 +25,7 @@ _STATUS_PAGE = "/nginx_status"
 
 
 def _arguments(call: Call, extra: str = "") -> list[str]:
-    """Configuration and options. The program takes one -g alone, so that ours is added to the user's."""
+    """Return nginx's command-line arguments. `extra` is merged into the user's -g option, since only one is allowed."""
     options = words_of(call, "options")
     if "-g" in options[:-1]:
         where = options.index("-g")
@@ -37,7 +36,7 @@ def _arguments(call: Call, extra: str = "") -> list[str]:
 
 
 def _named_pidfile(call: Call, program: str) -> str:
-    """The pid file that configuration or options name; empty for none. Raises AgentError for a wrong configuration."""
+    """Return the pid file that the configuration or options set, or "". Raise AgentError if they are invalid."""
     text = run([program, *_arguments(call), "-T"], "the configuration is refused")
     found = _PIDFILE.search(" ".join(words_of(call, "options"))) or _PIDFILE.search(_COMMENT.sub("", text))
     name = found[1].strip().strip("\"'") if found else ""
@@ -77,7 +76,7 @@ def _validate(call: Call) -> None:
 
 
 def _check(call: Call, found: RunningServer) -> None:
-    """What a monitor of this level looks at, besides the process."""
+    """Run the additional health check, if any, that OCF_CHECK_LEVEL selects."""
     if call.check_level >= 30:
         _run_command(call)
     elif call.check_level >= 20 and (file := call.text("test20conffile")):
@@ -116,7 +115,7 @@ def _monitor(call: Call) -> Exit:
 
 
 def _reload(call: Call) -> Exit:
-    """Let it read its configuration again, if that is a good one; a server that does not run is started."""
+    """Validate the configuration and make nginx reload it. Start the server if it is not running."""
     server = _server(call)
     server.plan()
     found = web_server.running(call, server)
@@ -215,7 +214,7 @@ AGENT = Agent(
         "stop": _stop,
         "monitor": _monitor,
         "reload": _reload,
-        "reload-agent": lambda _: Exit.OK,  # what can be reloaded is for monitors, which read it each time
+        "reload-agent": lambda _: Exit.OK,  # only monitors use the reloadable parameters
         "validate-all": _check_node,
     },
     validate=_validate,

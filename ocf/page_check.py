@@ -1,6 +1,6 @@
-"""Whether a page has what it should: an expression that one of its lines matches, as with `grep -Ei`.
+"""Check that a web page has a line that matches a regular expression, as `grep -Ei` would.
 
-Several such checks, with passwords, can stand in a file, in the format of resource-agents: `test NAME`, then lines with
+Checks, including passwords, can also be read from a file in the format of resource-agents: `test NAME`, then lines for
 url, match, user and password, then `end`.
 """
 
@@ -14,19 +14,19 @@ from ocf.http_page import PageError, fetch, read_url
 _CLASSES = {"space": r"\s", "digit": r"\d", "alpha": "a-zA-Z", "alnum": "a-zA-Z0-9", "upper": "A-Z", "lower": "a-z",
             "blank": r" \t", "xdigit": "0-9a-fA-F", "punct": r"!-/:-@\[-`{-~"}  # fmt: skip
 _KEYWORDS = ("url", "match", "user", "password", "client", "client_opts")
-"""The last two name another program; here they have no effect."""
+"""The keywords of a test definition. `client` and `client_opts` are accepted but ignored."""
 
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """One page."""
+    """A URL to fetch, the regular expression that the page must match, and optional credentials."""
 
     url: str
     match: str
     user: str = ""
 
     def run(self, limit_s: float) -> None:
-        """Raises AgentError when the page is not there, or not as it should be."""
+        """Fetch the page. Raise AgentError if the request fails or no line matches."""
         try:
             page = fetch(self.url, limit_s, self.user)
         except PageError as error:
@@ -39,7 +39,7 @@ class Check:
 
 
 def expression(text: str) -> re.Pattern[str]:
-    """An extended expression, whatever the case of the letters. Raises AgentError."""
+    """Compile a case-insensitive POSIX extended regular expression. Raise AgentError if it is invalid."""
     known = re.sub(r"\[:(\w+):\]", lambda found: _CLASSES.get(found[1], found[0]), text)
     try:
         return re.compile(known, re.IGNORECASE)
@@ -48,7 +48,7 @@ def expression(text: str) -> re.Pattern[str]:
 
 
 def check_url(name: str, text: str) -> None:
-    """Raises AgentError where a parameter is neither a URL nor a path."""
+    """Raise AgentError if a parameter is neither a URL nor an absolute path."""
     if text and not text.startswith("/"):
         try:
             read_url(text)
@@ -57,9 +57,9 @@ def check_url(name: str, text: str) -> None:
 
 
 def read_check(path: Path, name: str, server: str) -> Check:
-    """The check of this name in a file, the first one without a name. Raises AgentError.
+    """Read the named check from a file, or the first check if `name` is empty. Raise AgentError on failure.
 
-    `server`: what is put before a URL that is only a path.
+    `server` is the base URL to use if the check gives only a path.
     """
     try:
         lines = path.read_text(encoding="utf-8").splitlines()

@@ -1,4 +1,4 @@
-"""Calls that may hang in the kernel, on a dead server or disk: made in a process that can be given up."""
+"""Run calls that can hang on a failed server or disk in a child process, with a timeout."""
 
 import contextlib
 import os
@@ -14,18 +14,18 @@ _READ_BYTES = 65536
 
 @dataclass(frozen=True, slots=True)
 class CommandEnded:
-    """How a command ended."""
+    """The exit status and output of a command."""
 
     code: int | None
-    """None: it did not end in time."""
+    """The exit status, or None if the command timed out."""
     output: str
-    """What it said, errors included."""
+    """Standard output and standard error, combined."""
 
 
 def answer(question: Callable[[], str], limit_s: float) -> str | None:
-    """What the question answers within this time, asked in a child; None when nothing comes or it fails by OSError.
+    """Call a function in a child process and return its result, or None if it times out or raises OSError.
 
-    A child that hangs is killed and not waited for: where not even that ends it, it is no longer in our way.
+    A child that hangs is killed but not waited for, so that even an unkillable child cannot block the caller.
     """
     reader, writer = os.pipe()
     child = os.fork()
@@ -40,12 +40,12 @@ def answer(question: Callable[[], str], limit_s: float) -> str | None:
             os.kill(child, signal.SIGKILL)
         with contextlib.suppress(ChildProcessError):
             os.waitpid(child, 0 if data is not None else os.WNOHANG)
-    # the first byte says that there is an answer, which may be empty
+    # The leading byte distinguishes an empty result from no result.
     return data[1:].decode("utf-8", "surrogateescape") if data else None
 
 
 def run(command: Sequence[str], limit_s: float) -> CommandEnded:
-    """Run a command that may hang. Raises FileNotFoundError where it is not installed."""
+    """Run a command with a timeout. Raise FileNotFoundError if it is not installed."""
     with contextlib.ExitStack() as stack:
         process = subprocess.Popen(
             command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True
@@ -61,7 +61,10 @@ def run(command: Sequence[str], limit_s: float) -> CommandEnded:
 
 
 def _tell(question: Callable[[], str], reader: int, writer: int) -> None:
-    """The child's part: it holds nothing that others wait for, and never returns."""
+    """In the child process, call the function, write its result to the pipe and exit.
+
+    The standard streams are released first, so that their readers do not wait for a hung child.
+    """
     try:
         os.close(reader)
         null = os.open(os.devnull, os.O_RDWR)
@@ -78,7 +81,7 @@ def _tell(question: Callable[[], str], reader: int, writer: int) -> None:
 
 
 def _read_all(source: int, deadline: float) -> bytes | None:
-    """Everything up to the end; None when that does not come in time."""
+    """Read a file descriptor until end of file. Return None if the deadline passes first."""
     chunks: list[bytes] = []
     while True:
         if not select.select([source], [], [], max(0.0, deadline - time.monotonic()))[0]:

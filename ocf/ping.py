@@ -1,6 +1,6 @@
-"""ping: how many of some hosts answer, as an attribute of the node that constraints can refer to.
+"""Resource agent that pings a list of hosts and stores the number of reachable ones in a node attribute.
 
-Parameters and meta-data are those of the agent of the same name in Pacemaker, so that configurations move unchanged.
+It accepts the parameters of Pacemaker's ping agent, so existing configurations work unchanged.
 """
 
 import contextlib
@@ -25,14 +25,14 @@ _ATTRIBUTE = re.compile(r"[^\s\"'<>&-][^\s\"'<>&]*")
 _LEAVE_BY = re.compile(r"(?:^|\s)-[IS]\s*(\S+)")
 _ATTEMPTS_MAX = 100
 _TIMEOUT_S = 2.0
-"""Also where 0 is asked for, in which no answer can come."""
+"""The reply timeout that replaces a configured timeout of 0, within which no reply could arrive."""
 
 
-# Addresses of many hosts, looked up at the same time: a name server that is gone holds up none but its own names.
+# Host names are resolved in parallel, so that an unresponsive name server delays only the names that need it.
 
 
 def look_up(hosts: Sequence[str], limit_s: float) -> dict[str, list[Target]]:
-    """The addresses of each host, IPv4 and IPv6; none for a host that was not found in time."""
+    """Resolve each host to its IPv4 and IPv6 addresses. A host that is not resolved in time gets an empty list."""
     found: dict[str, list[Target]] = {}
     names = []
     for host in dict.fromkeys(hosts):
@@ -63,7 +63,7 @@ def _addresses(host: str, flags: int) -> list[Target]:
 
 
 def _seconds(call: Call, name: str) -> float:
-    """A duration: seconds, or with a unit. Raises AgentError for anything else."""
+    """Return a duration parameter in seconds. The unit is optional. Raise AgentError if the value is invalid."""
     text = call.text(name).strip()
     number = text.rstrip("abcdefghijklmnopqrstuvwxyz")
     try:
@@ -80,7 +80,7 @@ def _hosts(call: Call) -> list[str]:
 
 
 def _source(call: Call) -> str:
-    """Where the requests leave: what stands behind -I (ping's) or -S (fping's) in the options."""
+    """Return the source address or interface that -I (ping) or -S (fping) specifies in `options`."""
     found = _LEAVE_BY.search(call.text("options"))
     return found[1] if found else ""
 
@@ -97,7 +97,7 @@ def _validate(call: Call) -> None:
 
 
 def _reached(call: Call) -> list[str]:
-    """The hosts that answer. Raises AgentError where none can be asked."""
+    """Ping the hosts and return those that reply. Raise AgentError if ICMP cannot be sent."""
     timeout_s = _seconds(call, "timeout") or _TIMEOUT_S
     patience = icmp.EchoSchedule(call.number("attempts"), _seconds(call, "interval"), timeout_s)
     addresses = look_up(_hosts(call), patience.timeout_s)
@@ -117,9 +117,9 @@ def _reached(call: Call) -> list[str]:
 
 
 def _update(call: Call) -> Exit:
-    """Ask the hosts, and let the cluster know."""
+    """Ping the hosts and update the node attribute."""
     score = len(_reached(call)) * call.number("multiplier")
-    # start and reload set the dampening too, which the attribute keeps
+    # Start and reload also set the dampening delay, which the attribute retains.
     how = "--update" if call.meta("name") == "monitor" else "--update-both"
     if wrong := call_tool(_TOOL, "--name", call.text("name"), how, str(score), "--delay", call.text("dampen")):
         fail(Exit.GENERIC, f"{call.text('name')} = {score} can't be told to the cluster: {wrong}")
@@ -137,7 +137,7 @@ def _stop(call: Call) -> Exit:
     Marker(call, "ping", "pidfile").remove()
     name = call.text("name")
     if _ATTRIBUTE.fullmatch(name) and (wrong := call_tool(_TOOL, "--name", name, "--delete")):
-        sys.stderr.write(f"{wrong}\n")  # it ends with the node's stay in the cluster at the latest
+        sys.stderr.write(f"{wrong}\n")  # the attribute is deleted anyway when the node leaves the cluster
     return Exit.OK
 
 

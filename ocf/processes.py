@@ -1,7 +1,7 @@
-"""Processes that outlive the agent that started them: known by more than a number, and ended for sure.
+"""Identify and terminate daemons that outlive the agent that started them.
 
-A pid alone may be somebody else's by now. With the time of its start and the boot it is one process for ever; the
-kernel's handle (pidfd) then keeps it apart from a successor between the look and the signal.
+A pid can be reused, so a process is identified by its pid, its start time and the boot id. Signals are sent through a
+pidfd, which guards against reuse of the pid between the check and the signal.
 """
 
 import contextlib
@@ -23,7 +23,7 @@ _CLOCK_TICK_S = 0.01
 
 @dataclass(frozen=True, slots=True)
 class Process:
-    """One process. `started`: ticks since the boot."""
+    """The unique identity of a process. `started` is its start time in clock ticks since boot."""
 
     pid: int
     started: int
@@ -31,18 +31,18 @@ class Process:
 
 
 def process(pid: int) -> Process | None:
-    """The process that has this pid now; None when it is gone or has ended (a zombie does nothing any more)."""
+    """Return the process that currently has this pid, or None if there is none or it is a zombie."""
     fields = _stat(pid)
     return None if fields is None or fields[0] in ("Z", "X") else Process(pid, int(fields[19]), _boot())
 
 
 def text_of(known: Process) -> str:
-    """For a state file."""
+    """Serialise a process identity for a state file."""
     return f"{known.pid} {known.started} {known.boot}\n"
 
 
 def read_process(text: str | None) -> Process | None:
-    """What `text_of` wrote; None for anything else."""
+    """Parse the output of `text_of`. Return None for any other text."""
     words = (text or "").split()
     if len(words) != 3 or not (is_number(words[0]) and is_number(words[1])):
         return None
@@ -50,20 +50,20 @@ def read_process(text: str | None) -> Process | None:
 
 
 def lives(known: Process) -> bool:
-    """Whether this very process still runs."""
+    """Return whether the process is still running. Another process with the same pid does not count."""
     return process(known.pid) == known
 
 
 def pid_in(path: Path) -> int:
-    """The pid that a daemon wrote into its file; 0 when there is none."""
+    """Return the pid in a pid file, or 0 if there is none."""
     words = (head_of(path) or "").split()
     return int(words[0]) if words and is_number(words[0]) else 0
 
 
 def successor_in(path: Path, noted: Process | None) -> Process | None:
-    """The process that a pid file names, unless that is the number of the noted one, which has ended.
+    """Return the process that a pid file names, unless the pid is that of `noted`, which is known to have exited.
 
-    A file that is older than the boot names nobody: it lay on a disk.
+    A pid file from before the last boot is ignored.
     """
     pid = pid_in(path)
     if not pid or (noted is not None and pid == noted.pid):
@@ -85,7 +85,7 @@ def writer_of(path: Path) -> Process | None:
 
 
 def program_of(pid: int) -> str:
-    """The path of the program that it executes; empty when it can't be seen."""
+    """Return the path of a process's executable, or "" if it cannot be read."""
     try:
         return os.readlink(f"/proc/{pid}/exe").removesuffix(" (deleted)")
     except OSError:
@@ -93,13 +93,13 @@ def program_of(pid: int) -> str:
 
 
 def session_of(leader: Process, is_ours: Callable[[int], bool]) -> list[Process]:
-    """The processes of a session: what a daemon has started and not let go, also after its own end.
+    """Return the processes in a daemon's session, even if the daemon itself has exited.
 
-    `is_ours` has the last word on each: after the last of them has ended, the session's number may be another one's.
+    Each process must also pass `is_ours`, because the session id can be reused once all its processes have exited.
     """
     present = process(leader.pid)
     if present is not None and present != leader:
-        return []  # the kernel gives a number away only when no session has it any more
+        return []  # the kernel reuses a pid only when no session has that id any more
     found = []
     for name in os.listdir("/proc"):
         if name.isdecimal() and (fields := _stat(int(name))) is not None and int(fields[3]) == leader.pid:
@@ -110,9 +110,9 @@ def session_of(leader: Process, is_ours: Callable[[int], bool]) -> list[Process]
 
 
 def end(processes: Sequence[Process], steps: Sequence[tuple[signal.Signals, float]]) -> list[Process]:
-    """Signal them and wait for their end; returns who is left.
+    """Terminate processes with a sequence of signals, and return the survivors.
 
-    `steps`: a signal for all who are left, and how many seconds they have then. A step is over when all have ended.
+    Each step is a signal and the maximum number of seconds to wait for the remaining processes to exit.
     """
     with contextlib.ExitStack() as stack:
         handles: dict[int, Process] = {}
@@ -120,7 +120,7 @@ def end(processes: Sequence[Process], steps: Sequence[tuple[signal.Signals, floa
             with contextlib.suppress(ProcessLookupError):
                 handle = os.pidfd_open(each.pid)
                 stack.callback(os.close, handle)
-                if lives(each):  # only now is it sure whose handle this is
+                if lives(each):  # checked after opening, to be sure that the pidfd refers to this process
                     handles[handle] = each
         for number, limit_s in steps:
             for handle in handles:
@@ -133,7 +133,7 @@ def end(processes: Sequence[Process], steps: Sequence[tuple[signal.Signals, floa
 
 
 def send(known: Process, number: signal.Signals) -> None:
-    """Signal this very process, if it still runs."""
+    """Send a signal to the process if it is still running, guarding against pid reuse."""
     with contextlib.suppress(ProcessLookupError):
         handle = os.pidfd_open(known.pid)
         try:
@@ -144,7 +144,7 @@ def send(known: Process, number: signal.Signals) -> None:
 
 
 def _wait(handles: dict[int, Process], limit_s: float) -> None:
-    """Take out those that end, until none is left or the time is over."""
+    """Remove processes from `handles` as they exit, until none remains or the timeout expires."""
     poller = select.poll()
     for handle in handles:
         poller.register(handle, select.POLLIN)
@@ -156,7 +156,7 @@ def _wait(handles: dict[int, Process], limit_s: float) -> None:
 
 
 def _stat(pid: int) -> list[str] | None:
-    """The fields of /proc/PID/stat from the state on, which is the third in proc(5); None when it is gone."""
+    """Return the fields of /proc/PID/stat from the third (state) onwards, or None if the process does not exist."""
     try:
         with open(f"/proc/{pid}/stat", encoding="utf-8", errors="replace") as file:
             return file.read().rpartition(")")[2].split()

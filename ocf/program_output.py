@@ -1,7 +1,6 @@
-"""What a program prints until it ends, as the executor takes it from agents.
+"""Collect a program's output until the program exits, as the executor does for agents.
 
-A daemon that the program has started may keep the pipes open for as long as it lives; the program has ended all the
-same.
+Waiting for end of file would not work, because a daemon that the program started may keep the pipes open.
 """
 
 import os
@@ -12,13 +11,13 @@ from contextlib import suppress
 
 _READ_BYTES = 64 * 1024
 _LAST_READS = 16
-"""After the end: what the pipe holds, and not all that a daemon may go on to write."""
+"""The number of reads after the program exits: enough to drain a pipe, but bounded in case a daemon keeps writing."""
 
 
 def until_its_end(process: "subprocess.Popen[bytes]", given: bytes, limit_s: float, most: int = 0) -> list[bytes]:
-    """Give it its input, if it has a pipe for that; returns what came through each pipe, output before errors.
+    """Send input to a process, wait for it to exit, and return the data from its stdout and stderr pipes.
 
-    `most`: so many bytes are kept of each, the last ones; 0: all. Raises subprocess.TimeoutExpired.
+    If `most` is not 0, only the last `most` bytes of each pipe are kept. Raise subprocess.TimeoutExpired on timeout.
     """
     if process.stdin is not None:
         with suppress(BrokenPipeError):
@@ -55,7 +54,7 @@ def until_its_end(process: "subprocess.Popen[bytes]", given: bytes, limit_s: flo
 
 
 def _take(number: int, kept: bytearray, most: int) -> bool:
-    """Read what is there; false when nothing is, or the pipe has ended."""
+    """Append available data from a pipe to `kept`. Return False if the pipe is empty or closed."""
     try:
         data = os.read(number, _READ_BYTES)
     except BlockingIOError:

@@ -1,4 +1,4 @@
-"""Promotion scores: how much an instance of an agent wants to be the promoted one, as the policy engine reads it."""
+"""Set and delete promotion scores, by which the scheduler chooses the clone instances to promote."""
 
 import sys
 
@@ -8,19 +8,19 @@ TOOL = "crm_attribute"
 
 
 def set_score(score: int) -> None:
-    """Let the instance on this node have this score until the node leaves the cluster. See `_call` for failures."""
+    """Set the local instance's promotion score. It lasts until the node leaves the cluster. Errors are only logged."""
     _call("--promotion", "--update", str(score))
 
 
 def delete_score() -> None:
-    """Forget the instance's score: without one it is never promoted."""
+    """Delete the local instance's promotion score, so that the instance is not promoted."""
     _call("--promotion", "--delete")
 
 
 def _call(*arguments: str) -> None:
-    """A failure is told on standard error and is no failure of the action.
+    """Run crm_attribute and print any error to standard error.
 
-    The service does what it should, and outside a cluster nobody asks for scores.
+    An error does not fail the action: the service itself works, and scores are not needed outside a cluster.
     """
     if wrong := call_tool(TOOL, *arguments):
         sys.stderr.write(f"{wrong}\n")

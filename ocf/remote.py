@@ -1,4 +1,4 @@
-"""remote: the description of a connection to a remote node. The controller carries out its operations itself."""
+"""Metadata for the connection resource of a remote node. The controller performs its operations internally."""
 
 import sys
 

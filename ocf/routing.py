@@ -1,4 +1,4 @@
-"""routing: routes and rules that a node has only while it has a service's addresses."""
+"""Resource agent for routes and policy routing rules that fail over with a virtual IP."""
 
 import re
 import sys
@@ -16,7 +16,7 @@ _PREFERENCE = ("preference", "priority", "pref", "prio", "order")
 _IPV6 = re.compile(r"[0-9a-f.]*:[0-9a-f.]*:[0-9a-f:.]*(/\d+)?", re.IGNORECASE)
 _THERE = ("File exists",)
 _REFUSED = ("not permitted", "Permission denied")
-"""Every other complaint at a removal says that there is no such thing: it went with its interface, or never came."""
+"""The errors that make a removal fail. Any other error means that the entry does not exist."""
 
 
 def _entries(call: Call, name: str) -> list[list[str]]:
@@ -51,7 +51,7 @@ def _state(call: Call) -> Path:
 
 def _validate(call: Call) -> None:
     for words in _entries(call, "rules"):
-        if not set(words) & set(_PREFERENCE):  # without one the kernel takes the same rule again and again
+        if not set(words) & set(_PREFERENCE):  # without a preference, the kernel accepts duplicate rules
             fail(Exit.NOT_CONFIGURED, f"parameter rules: {' '.join(words)!r} needs a preference, as 'preference 100'")
 
 

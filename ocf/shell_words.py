@@ -1,4 +1,4 @@
-"""Options in a parameter, taken apart as a shell does it but without its other powers."""
+"""Split an agent parameter into arguments, with shell quoting but without expansion."""
 
 import shlex
 
@@ -6,7 +6,7 @@ from ocf.agent import Call, Exit, fail
 
 
 def words_of(call: Call, name: str) -> list[str]:
-    """The words of a parameter. Raises AgentError for a quotation mark without its other half."""
+    """Split a parameter into command-line arguments. Raise AgentError for an unmatched quote."""
     try:
         return shlex.split(call.text(name))
     except ValueError as error:

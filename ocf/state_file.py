@@ -1,4 +1,4 @@
-"""State files: how an agent without a process of its own remembers that it was started."""
+"""State files, in which an agent without a daemon records that its resource is running."""
 
 import os
 from pathlib import Path
@@ -6,18 +6,18 @@ from pathlib import Path
 from ocf.agent import Call, Exit, fail
 
 _MARKER_TEXTS = ("", "promoted", "unpromoted", "master", "slave")
-"""The contents that Dummy, Stateful, ping and their namesakes write."""
+"""The file contents that the built-in and upstream Dummy, Stateful and ping agents write."""
 _HEAD_BYTES = 256
 
 
 def state_path(call: Call, agent: str, parameter: str) -> Path:
-    """The file that the parameter names, or one named after the agent and the instance."""
+    """Return the state file that a parameter specifies, or a default derived from the agent and resource names."""
     given = call.text(parameter)
     return Path(given) if given else call.state_directory / f"{agent}-{call.instance}.state"
 
 
 def write_state(path: Path, text: str) -> None:
-    """Create it, with its directory. Raises AgentError when that is not possible."""
+    """Write a state file, creating its directory if necessary. Raise AgentError on failure."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text, encoding="utf-8")
@@ -26,7 +26,7 @@ def write_state(path: Path, text: str) -> None:
 
 
 def read_state(path: Path) -> str | None:
-    """What it holds; None when it does not exist. Raises AgentError when it can't be read."""
+    """Return the content of a state file, or None if it does not exist. Raise AgentError if it cannot be read."""
     try:
         return path.read_text(encoding="utf-8", errors="replace")
     except FileNotFoundError:

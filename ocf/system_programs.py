@@ -1,4 +1,4 @@
-"""Calling a program of the system, whose complaint becomes the reason of an agent's failure."""
+"""Run a system program from an agent, and turn its error message into the exit reason."""
 
 import subprocess
 from collections.abc import Sequence
@@ -8,11 +8,14 @@ from ocf.program_output import until_its_end
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _PROGRAM_S = 600.0
-"""For a call of the program, which the action's own limit ends long before."""
+"""A fallback timeout for running a program. The action's own timeout normally expires much earlier."""
 
 
 def run(command: Sequence[str], wrong: str) -> str:
-    """What a program prints, that may leave a daemon behind. Raises AgentError, with its last line, when it fails."""
+    """Run a program, which may daemonise, and return its output.
+
+    On failure, raise AgentError with the prefix `wrong` and the program's error message.
+    """
     try:
         process = subprocess.Popen(
             command,
@@ -37,7 +40,10 @@ def run(command: Sequence[str], wrong: str) -> str:
 
 
 def _complaint(text: str) -> str:
-    """What is wrong, out of all that the program said: web servers add a summary, and Apache has two lines for one."""
+    """Extract the most informative error line from a program's output.
+
+    Web servers append a summary to their errors, and Apache splits an error over two lines.
+    """
     lines = [line for line in text.replace(":\n", ": ").splitlines() if line.strip() and "AH00558" not in line]
     telling = [line for line in lines if "[emerg]" in line or "rror" in line or "could not" in line]
     return (telling or lines or [""])[0].strip()

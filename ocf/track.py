@@ -1,6 +1,7 @@
-"""track: whether a script succeeds, an interface has its link or a process runs, as an attribute of the node.
+"""Resource agent that stores the state of a script, interface, process or file in a node attribute.
 
-What is tracked is neither started nor stopped, and its failure is none of this resource: rules draw the conclusions.
+The agent does not start or stop the tracked object, and a failed check does not fail the resource. Location rules act
+on the attribute.
 """
 
 import contextlib
@@ -30,7 +31,7 @@ _TOOL = "attrd_updater"
 _KINDS = ("script", "interface", "process", "file")
 _ATTRIBUTE = re.compile(r"[^\s\"'<>&-][^\s\"'<>&]*")
 _TELL_AGAIN_S = 60
-"""A value that stays is told so seldom: the tool costs far more than a look, and somebody may have removed it."""
+"""The interval for rewriting an unchanged attribute, in case it was deleted. Writing costs far more than a check."""
 _SCRIPT_USER = "keepalived_script"
 _SAID_BYTES = 400
 _NAME_BYTES = 15
@@ -42,12 +43,12 @@ _MATCHES = ("", "exact", "partial", "initial")
 class _Memory:
     value: int
     against: int
-    """How many looks in a row have said otherwise."""
+    """The number of consecutive checks that have contradicted `value`."""
     told_at: float
-    """By the monotonic clock; below 0: the cluster does not have the value."""
+    """The monotonic time at which the attribute was last written. Negative if the cluster does not have the value."""
 
 
-# Each look says what is wrong; empty where nothing is.
+# Each check returns a description of the problem, or "" on success.
 
 
 def _script(call: Call) -> str:
@@ -151,14 +152,14 @@ def _look(call: Call, before: _Memory | None) -> _Memory:
         return replace(before, against=0)
     if before is not None and before.against + 1 < needed:
         return replace(before, against=before.against + 1)
-    # Without a script's arguments, among which may be a password.
+    # Do not log the script's arguments, which may contain a password.
     what = shlex.split(call.text("script"))[0] if call.text("script") else next(filter(None, map(call.text, _KINDS)))
     sys.stderr.write(f"{call.text('name')} is {value}: {what}{f': {wrong}' if wrong else ''}\n")
     return _Memory(value, 0, -1)
 
 
 def _tell(call: Call, memory: _Memory) -> Exit:
-    """A cluster that takes no attribute just now is asked again at the next monitor."""
+    """Write the node attribute if it is due, and save the state. A failed write is retried by the next monitor."""
     if memory.told_at < 0 or time.monotonic() - memory.told_at > _TELL_AGAIN_S:
         if wrong := call_tool(_TOOL, "--name", call.text("name"), f"--update={memory.value}"):
             sys.stderr.write(f"{wrong}\n")
@@ -204,7 +205,7 @@ def _stop(call: Call) -> Exit:
     _state(call).unlink(missing_ok=True)
     name = call.text("name")
     if _ATTRIBUTE.fullmatch(name) and (wrong := call_tool(_TOOL, "--name", name, "--delete")):
-        sys.stderr.write(f"{wrong}\n")  # it ends with the node's stay in the cluster at the latest
+        sys.stderr.write(f"{wrong}\n")  # the attribute is deleted anyway when the node leaves the cluster
     return Exit.OK
 
 
@@ -215,7 +216,7 @@ def _monitor(call: Call) -> Exit:
     before = _remembered(text)
     if not call.is_probe:
         return _tell(call, _look(call, before))
-    # A node that joins again has lost its attributes, and the decision after this probe must find them.
+    # A node that rejoins has lost its attributes. The scheduler run after this probe needs them.
     return Exit.OK if before is None else _tell(call, replace(before, told_at=-1))
 
 

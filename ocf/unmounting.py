@@ -1,10 +1,10 @@
-"""The stop of a mount: it is over when nothing of the resource is in use, in any mount namespace.
+"""Stop a Filesystem resource. The stop succeeds only when its mounts are gone from every mount namespace.
 
-What counts as the resource's: of a filesystem on a disk every mount, as long as it shows nothing that lies beside what
-the resource mounts, as another subvolume would. Of any other (NFS, tmpfs, a bind mount, one of the system's own disks)
-only the mount on our directory, and the copies of it that other namespaces have there.
+For a filesystem on a block device, the resource owns every mount of the subtree that it mounts, but not, for example,
+another subvolume. For NFS, tmpfs, bind mounts and the system's own disks, it owns only the mount on its directory and
+the copies of that mount in other namespaces.
 
-The mount on our own directory goes last: as long as anything is left, a repeated stop sees what it has to end.
+The mount on the resource's directory is removed last, so that a repeated stop can still identify the remaining mounts.
 """
 
 import errno
@@ -34,16 +34,16 @@ _INVALID = os.strerror(errno.EINVAL)
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """What of the machine's mounts is the resource's."""
+    """The set of mounts that belong to a resource."""
 
     directory: str
     mount: Mount
-    """What it has mounted, or one of its mounts where its directory is free already."""
+    """The mount on the resource's directory, or another of its mounts if that one is already gone."""
     whole: bool
-    """Whether the filesystem is the resource's alone."""
+    """Whether the filesystem belongs exclusively to the resource."""
 
     def covers(self, view: MountTable, mount: Mount) -> bool:
-        """Whether this mount must be gone after the stop."""
+        """Return whether the stop must remove this mount."""
         if mount.filesystem != self.mount.filesystem:
             return False
         if self.whole and is_within(mount.root, self.mount.root):
@@ -54,17 +54,17 @@ class Claim:
 
 @dataclass(frozen=True, slots=True)
 class Deadlines:
-    """Moments of the monotonic clock."""
+    """The deadlines of a stop, on the monotonic clock."""
 
     kill: float
-    """From here on processes are killed that did not go when they were asked."""
+    """The time after which processes that ignored SIGTERM receive SIGKILL."""
     end: float
 
 
 def claim_of(directory: str, wanted: WantedMount, part: str | None) -> Claim | None:
-    """What a stop has to end; None when there is nothing.
+    """Return the mounts that a stop must remove, or None if there are none.
 
-    `part` is what of the filesystem is to be mounted where the parameters say it, None where that is unknown.
+    `part` is the subtree of the filesystem that the resource mounts, or None if it is unknown.
     """
     views = all_views()
     ours = views[0].mounts
@@ -85,13 +85,13 @@ def claim_of(directory: str, wanted: WantedMount, part: str | None) -> Claim | N
 
 
 def _detached(device: str, directory: str, fstype: str) -> Mount:
-    """A mount that no table has any more, though its filesystem is active."""
+    """Return a placeholder mount for a filesystem that is still active but appears in no mount table."""
     number = os.stat(device).st_rdev
     return Mount(-1, -1, directory, device, fstype, "/", os.major(number), os.minor(number), "", passes_on=False)
 
 
 def _is_ours_alone(mount: Mount, directory: str, wanted: WantedMount, ours: Sequence[Mount]) -> bool:
-    """Whether every mount of its filesystem is the resource's: it is on a disk, and not on one of the system's."""
+    """Return whether the resource owns the whole filesystem: it is on a block device that the system does not use."""
     if wanted.bind or mount.fstype not in devices.disk_types():
         return False
     elsewhere = [each for each in ours if each.filesystem == mount.filesystem and each.directory != directory]
@@ -99,7 +99,7 @@ def _is_ours_alone(mount: Mount, directory: str, wanted: WantedMount, ours: Sequ
 
 
 class Unmounting:
-    """One stop: it knows whom it has asked to go, and which servers are dead."""
+    """One stop operation, which tracks the processes already signalled and the unresponsive file servers."""
 
     def __init__(self, claim: Claim, wanted: WantedMount, limits: Deadlines, *, may_kill: bool) -> None:
         self._claim = claim
@@ -109,10 +109,10 @@ class Unmounting:
         self._asked: set[int] = set()
         self._dead: dict[tuple[int, int], bool] = {}
         self._stuck: set[str] = set()
-        """Mount namespaces that keep their copies: those of sandboxes are locked, others lie below something else."""
+        """Mount namespaces whose copies cannot be unmounted, because they are locked or hidden by another mount."""
 
     def run(self) -> None:
-        """Unmount until nothing is left. Raises AgentError with what is in the way when the time is over."""
+        """Retry until all mounts are gone. At the deadline, raise AgentError and name whatever keeps them busy."""
         if self._wanted.bind and mounted_below(read_mounts(), self._claim.directory):
             # Unmounting a shared copy would also unmount the original below the source directory.
             patience.run(["mount", "-c", "--make-rslave", self._claim.directory], _SERVER_ANSWERS_S)
@@ -126,7 +126,7 @@ class Unmounting:
             self._wait(users)
 
     def _attempt(self) -> str:
-        """Unmount everything that can be; the first reason why something is left."""
+        """Try once to remove all the resource's mounts. Return the first error, or "" on success."""
         if reason := self._unmount_others(all_views()):
             return reason
         ours = all_views()[0]
@@ -134,11 +134,11 @@ class Unmounting:
             if reason := self._unmount(ours, mount):
                 return reason
             ours = all_views()[0]
-        # what should have gone with it has to be gone
+        # Verify that the unmount has propagated to the copies.
         return self._unmount_others(all_views()) or self._still_active()
 
     def _unmount_others(self, views: list[MountTable]) -> str:
-        """Unmount all but the mount on our directory, and the copies that go with it; the first reason of a failure."""
+        """Remove all mounts except the main one and the copies that it propagates to. Return the first error, or ""."""
         at_home = any(self._is_home(mount) for mount in views[0].mounts)
         reasons = [
             self._unmount(view, mount)
@@ -153,13 +153,13 @@ class Unmounting:
         return mount.directory == self._claim.directory and mount.filesystem == self._claim.mount.filesystem
 
     def _unmount(self, view: MountTable, mount: Mount) -> str:
-        """Unmount it after everything that is mounted below it; why that failed."""
+        """Unmount a mount after its submounts. Return an error message, or "" on success."""
         for each in (*mounted_below(view.mounts, mount.directory), mount):
             top = mounted_at(view.mounts, each.directory)
             if each is mount and top is not None and top.filesystem != mount.filesystem:
                 return f"{mount.source} is still mounted on {mount.directory}{view}, below {top.source}"
             reason = self._umount(each) if view.is_ours else unmount_there(view, each.directory)
-            # it may have gone with another mount, or with the last process of its namespace
+            # The mount may have disappeared through propagation, or with the last process of its namespace.
             if reason and each.number in _numbers(all_views()):
                 if reason == _INVALID and view.may_end:
                     self._stuck.add(view.namespace)
@@ -167,7 +167,11 @@ class Unmounting:
         return ""
 
     def _umount(self, mount: Mount) -> str:
-        """By the command, which knows the types' own helpers. The path is the kernel's: it need not be looked at."""
+        """Run umount(8) and return an error message, or "" on success.
+
+        The command is used because it calls type-specific helpers. The path comes from the kernel, so -c skips
+        resolving it.
+        """
         force = ["-f"] if is_network(mount.fstype) and self._is_dead(mount) else []
         left = max(_ROUND_S, self._limits.end - time.monotonic())
         if is_network(mount.fstype):
@@ -179,7 +183,10 @@ class Unmounting:
         return "" if ended.code == 0 else last_line(ended.output)
 
     def _is_dead(self, mount: Mount) -> bool:
-        """Whether its server does not answer. Force drops what is not written yet, so that only a dead one gets it."""
+        """Return whether a mount's server is unresponsive.
+
+        Only then is the unmount forced, because forcing discards unwritten data.
+        """
         if mount.filesystem not in self._dead:
             limit = min(_SERVER_ANSWERS_S, max(_ROUND_S, (self._limits.kill - time.monotonic()) / 2))
             said = patience.answer(lambda: str(os.statvfs(mount.directory).f_bsize), limit)
@@ -187,10 +194,10 @@ class Unmounting:
         return self._dead[mount.filesystem]
 
     def _still_active(self) -> str:
-        """The last word: a filesystem may live on in a mount that no table has any more."""
+        """Return an error message if the filesystem is still active through a detached mount, otherwise ""."""
         if not self._claim.whole or self._shared():
             return ""
-        # a loop device that was freed may belong to somebody else by now
+        # A released loop device may already have been reused for something else.
         numbers = devices.numbers_of(self._wanted.device)
         if numbers is None:
             numbers = frozenset() if self._claim.mount.source.startswith("/dev/loop") else self._numbers()
@@ -201,7 +208,7 @@ class Unmounting:
         return devices.numbers_shown(self._claim.mount) or frozenset()
 
     def _shared(self) -> bool:
-        """Whether somebody else has another part of the filesystem mounted."""
+        """Return whether the filesystem has mounts that do not belong to the resource."""
         return any(
             mount.filesystem == self._claim.mount.filesystem and not self._claim.covers(view, mount)
             for view in all_views()
@@ -226,9 +233,9 @@ class Unmounting:
         )
 
     def _end(self, users: list[int]) -> None:
-        """Ask each process once, and kill those that are left after half of the time.
+        """Send SIGTERM once to each process, or SIGKILL once half of the timeout has passed.
 
-        What somebody starts after he was asked helps him to end, and is not asked.
+        Children that a process starts after receiving SIGTERM are part of its shutdown, so they get no SIGTERM.
         """
         if time.monotonic() >= self._limits.kill:
             number, chosen = signal.SIGKILL, users
@@ -242,7 +249,7 @@ class Unmounting:
             signal_all(chosen, number)
 
     def _wait(self, users: list[int]) -> None:
-        """A moment, or until the users have ended."""
+        """Wait up to a second for the processes to exit."""
         deadline = min(time.monotonic() + _ROUND_S, self._limits.end)
         while time.monotonic() < deadline:
             time.sleep(_POLL_S)
@@ -264,19 +271,19 @@ def _numbers(views: Sequence[MountTable]) -> frozenset[int]:
 
 
 def last_line(text: str) -> str:
-    """Why a command failed, without the advice to look elsewhere."""
+    """Return the last line of a command's error output, ignoring the hint to check dmesg."""
     lines = [line.strip() for line in text.splitlines() if line.strip() and not line.lstrip().startswith("dmesg")]
     return lines[-1] if lines else "no reason was given"
 
 
-# What keeps a filesystem in use without being a process: named in exit reasons, and left to whoever set it up.
+# Kernel objects that keep a filesystem busy. They are named in the exit reason, but never removed.
 
 
 _LAYERS = ("lowerdir", "upperdir", "workdir")
 
 
 def holders_of(directories: Sequence[str], mounts: Sequence[Mount]) -> Iterator[str]:
-    """Loop devices and swap files whose file is there, overlays with a layer there, exports of the NFS server."""
+    """Yield descriptions of the loop devices, swap files, overlays and NFS exports that use the directories."""
     for entry in Path("/sys/block").glob("loop*/loop/backing_file"):
         if _is_there(_text(entry).strip().removesuffix(" (deleted)"), directories):
             yield f"/dev/{entry.parts[-3]}"

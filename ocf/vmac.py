@@ -1,4 +1,4 @@
-"""vmac: an interface whose hardware address moves with a service, as that of a virtual router does (RFC 5798, 7.3)."""
+"""Resource agent for a virtual MAC address that fails over with a service, as in VRRP (RFC 5798, 7.3)."""
 
 import contextlib
 import ipaddress
@@ -17,9 +17,9 @@ _NAME = re.compile(r"[^\s/:]{1,15}")
 _NEIGHBOURS_MAX = 16
 _PATIENCE_S = 5.0
 _OWN = {"arp_ignore": "1", "accept_local": "1", "rp_filter": "2"}
-"""Answers leave by the route of the interface below, so that a strict filter would drop the requests."""
+"""Sysctls for the macvlan interface. Replies use the parent's route, so strict rp_filter would drop requests."""
 _BELOW = {"arp_ignore": "1", "arp_announce": "2"}
-"""Else it answers and asks for the moving addresses with its own hardware address."""
+"""Sysctls that stop the parent interface from using its own MAC address in ARP packets for the virtual IPs."""
 
 
 def _mac(call: Call) -> str:
@@ -42,7 +42,7 @@ def _named_witnesses(call: Call) -> list[Neighbour]:
 
 
 def _known_neighbours(nic: str) -> list[Neighbour]:
-    """Routers first, then those that the kernel has heard of."""
+    """Return the gateways on an interface, followed by the hosts in its neighbour cache."""
     routes = "".join(iproute.ip(family, "route", "show", "dev", nic).stdout for family in ("-4", "-6"))
     heard = [line for line in iproute.ip("neighbour", "show", "dev", nic).stdout.splitlines() if " lladdr " in line]
     found = [*re.findall(r"via (?:inet6? )?(\S+)", routes), *(line.split()[0] for line in heard)]
@@ -68,7 +68,10 @@ def _setting(interface: str, name: str) -> Path:
 
 
 def _changed_below(call: Call) -> Path:
-    """Has the settings that were 0 before. Resources on one interface share it; the last one takes them back."""
+    """Return the file that lists the parent interface's sysctls that were changed from 0.
+
+    All resources on the interface share the file. The last one to stop restores the settings.
+    """
     return call.state_directory / f"vmac-{call.text('nic')}.settings"
 
 
@@ -79,7 +82,7 @@ def _start(call: Call) -> Exit:
         fail(Exit.GENERIC, f"there is no interface {nic} on this node")
     if _ours(call) is None:
         iproute.change("link", "add", "link", nic, "name", name, "address", _mac(call), "type", "macvlan")
-    iproute.ip("link", "set", "dev", name, "addrgenmode", "none")  # a kernel may be without IPv6
+    iproute.ip("link", "set", "dev", name, "addrgenmode", "none")  # fails harmlessly if IPv6 is disabled
     for setting, value in _OWN.items():
         _setting(name, setting).write_text(value, encoding="ascii")
     _set_below(call)
@@ -132,7 +135,7 @@ def _monitor(call: Call) -> Exit:
     if not found.up:
         fail(Exit.GENERIC, f"{found.name} is down")
     if not call.is_probe:
-        _set_below(call)  # the stop of another one may have overtaken this one's start
+        _set_below(call)  # another resource's stop may have reset the settings during this one's start
     return Exit.OK
 
 

@@ -1,7 +1,7 @@
-"""A web server that puts itself into the background: found, started and ended by its main process.
+"""Start, stop and monitor a daemonising web server through its main process. Used by the apache and nginx agents.
 
-Only its own program knows for sure where the pid file lies; it is asked once and the answer noted, so that a monitor
-starts no process.
+Only the server program can reliably report the path of its pid file. The path is queried once and recorded, so that a
+monitor does not have to start a process.
 """
 
 import contextlib
@@ -28,12 +28,12 @@ _FLAGS = re.compile(r"^flags:\s*([0-7]+)$", re.MULTILINE)
 _ASK_AGAIN_S = 0.1
 _RESERVE_S = 1.0
 PAGE_S = 10.0
-"""For one page; a monitor that waits longer would only be ended by its timeout, without a reason."""
+"""The timeout for fetching a page. With a longer one, the monitor itself would time out without an exit reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class StartCommand:
-    """The command that starts a server, and where its pid will be then."""
+    """The command that starts a server, and the pid file that the server will write."""
 
     command: Sequence[str]
     pidfile: Path
@@ -41,15 +41,15 @@ class StartCommand:
 
 @dataclass(frozen=True, slots=True)
 class Server:
-    """How a kind of server is run, with the parameters of one call."""
+    """The settings for running a particular web server, derived from the agent's parameters."""
 
     kind: str
     program: str
-    """Empty where it is not installed."""
+    """The path of the executable, or "" if it is not installed."""
     plan: Callable[[], StartCommand]
-    """Asks the program, which reads its configuration for that. Raises AgentError when it can't."""
+    """A function that has the server parse its configuration and returns the start command. It may raise AgentError."""
     graceful: signal.Signals
-    """Lets it finish what it is doing, and end."""
+    """The signal that makes the server finish its current requests and exit."""
     configuration_option: str
     default_configurations: Sequence[str]
     """The files that the distribution's program may read if it is started without `configuration_option`."""
@@ -57,17 +57,17 @@ class Server:
 
 @dataclass(frozen=True, slots=True)
 class RunningServer:
-    """A server that runs."""
+    """The main process and pid file of a running web server."""
 
     main: Process
     pidfile: Path
     program: str
     base: str = ""
-    """Its address as the beginning of a URL; empty until it is known."""
+    """The server's base URL, or "" if it is not known yet."""
 
 
 def running(call: Call, server: Server) -> RunningServer | None:
-    """The server, whoever has started it. None where it does not run, or could not on this node."""
+    """Return the resource's running server, even if it was started outside the cluster, or None."""
     noted = _noted(call, server)
     if noted is not None and processes.lives(noted.main):
         return noted
@@ -79,7 +79,7 @@ def running(call: Call, server: Server) -> RunningServer | None:
     try:
         found = _look(server.plan().pidfile, os.path.realpath(server.program), ended)
     except AgentError:
-        return None  # without its configuration, which may lie on a disk that is elsewhere, it can't have been started
+        return None  # it cannot have started without its configuration, which may be on an unmounted disk
     return None if found is None or _is_other_server(call, server, found) else found
 
 
@@ -100,7 +100,7 @@ def _existing(files: Sequence[str]) -> set[str]:
 
 
 def start(call: Call, server: Server, check: Callable[[RunningServer], None]) -> Exit:
-    """Start it, and wait until the check is satisfied, which raises AgentError as long as it is not."""
+    """Start the server and wait until `check` no longer raises AgentError."""
     deadline = time.monotonic() + call.limit_s - _RESERVE_S
     found = running(call, server)
     if found is None:
@@ -110,7 +110,7 @@ def start(call: Call, server: Server, check: Callable[[RunningServer], None]) ->
             fail(Exit.GENERIC, f"another {server.kind} server uses the pid file {plan.pidfile}. Configure another one")
         _end_rest(call, server)
         plan.pidfile.parent.mkdir(parents=True, exist_ok=True)
-        # left by a crash: Apache takes whatever has that number now for itself, and refuses to start
+        # Remove a stale pid file. Apache refuses to start if any process has reused the pid.
         plan.pidfile.unlink(missing_ok=True)
         run(plan.command, "it does not start")
         while (found := _look(plan.pidfile, os.path.realpath(server.program))) is None:
@@ -132,7 +132,7 @@ def start(call: Call, server: Server, check: Callable[[RunningServer], None]) ->
 
 
 def stop(call: Call, server: Server) -> Exit:
-    """Let it finish its requests for half of the time, then end it; good when none of its processes is left."""
+    """Stop the server and all its processes, allowing half of the timeout for current requests to finish."""
     found = running(call, server)
     if found is not None:
         _note(call, server, found)
@@ -148,7 +148,7 @@ def stop(call: Call, server: Server) -> Exit:
 
 
 def monitor(call: Call, server: Server, check: Callable[[RunningServer], None]) -> Exit:
-    """Whether it runs and satisfies the check, which raises AgentError otherwise."""
+    """Check that the server is running and passes `check`, which raises AgentError on failure."""
     found = running(call, server)
     if found is None:
         noted = _noted(call, server)
@@ -164,16 +164,16 @@ def monitor(call: Call, server: Server, check: Callable[[RunningServer], None]) 
 
 
 def _follow_rotation(call: Call, server: Server, found: RunningServer) -> None:
-    """Have it open its logs anew where they were renamed or removed.
+    """Make the server reopen its log files if they were renamed or removed.
 
-    Distributions tell that to their own unit after a rotation, which does not run: the disk would fill with a file
-    that has no name.
+    The distribution's logrotate script signals only its own systemd unit, which is not running. The server would keep
+    writing to a deleted file and fill the disk.
     """
     noted = set((read_state(_logs_state(call, server)) or "").splitlines())
     if not noted <= _logs(found):
         try:
             server.plan()
-        except AgentError as error:  # Apache reads its configuration anew, too, and would end
+        except AgentError as error:  # Apache would also reload the invalid configuration, and exit
             sys.stderr.write(f"its logs were rotated and are not opened anew: {error.reason}\n")
             return
         processes.send(found.main, signal.SIGUSR1)
@@ -185,7 +185,7 @@ def _follow_rotation(call: Call, server: Server, found: RunningServer) -> None:
 
 
 def _logs(found: RunningServer) -> set[str]:
-    """The files that it appends to, by the names that they have now."""
+    """Return the current paths of the files that the server has open for appending."""
     names = set()
     for handle in Path(f"/proc/{found.main.pid}/fd").glob("*"):
         with contextlib.suppress(OSError):  # closed meanwhile
@@ -204,7 +204,7 @@ def _logs_state(call: Call, server: Server) -> Path:
 
 
 def answers(call: Call, found: RunningServer, path: str) -> None:
-    """Raises AgentError where the server has no answer at all, be it a refusal."""
+    """Raise AgentError unless the server sends an HTTP response. Any status code is accepted."""
     base = base_of(call, found)
     try:
         fetch(base + path, PAGE_S)
@@ -213,26 +213,26 @@ def answers(call: Call, found: RunningServer, path: str) -> None:
 
 
 def base_of(call: Call, found: RunningServer) -> str:
-    """What is put before a path for a URL of this server."""
+    """Return the server's base URL, using the `port` parameter if it is set."""
     port = call.text("port")
     return f"http://127.0.0.1:{port}" if port and not found.base.endswith(f":{port}") else found.base
 
 
 def find_program(call: Call, known: Sequence[str]) -> str:
-    """The program that the parameter httpd names, or the first of the known ones that is here; empty for none."""
+    """Return the first executable among the `httpd` parameter and the known paths, or "" if there is none."""
     return next(
         (each for each in (call.text("httpd"), *known) if os.path.isfile(each) and os.access(each, os.X_OK)), ""
     )
 
 
 def _look(pidfile: Path, program: str, ended: Process | None = None) -> RunningServer | None:
-    """The process that the file names, if it is one of this program: the number may be another's by now."""
+    """Return the server that a pid file names, provided that the process runs the expected program."""
     main = processes.successor_in(pidfile, ended)
     return RunningServer(main, pidfile, program) if main and processes.program_of(main.pid) == program else None
 
 
 def _end_rest(call: Call, server: Server) -> None:
-    """End what a main process has left that did not end by itself: it would keep the port."""
+    """Terminate worker processes that outlived the main process and would keep the port in use."""
     noted = _noted(call, server)
     if noted is None:
         return
@@ -246,7 +246,7 @@ def _state(call: Call, server: Server) -> Path:
 
 
 def _note(call: Call, server: Server, found: RunningServer) -> RunningServer:
-    """Write it down, with the address at which it listens."""
+    """Record the running server and its listening address in the state file."""
     if not found.base:
         places = sorted(listeners(found.main.pid), key=lambda place: (place[1] != 80, place[1] == 443))
         host, port = places[0] if places else ("127.0.0.1", 80)
@@ -262,16 +262,16 @@ def _noted(call: Call, server: Server) -> RunningServer | None:
     return RunningServer(main, Path(lines[1]), lines[2], lines[3]) if main is not None else None
 
 
-# Where a process listens, as the kernel has it: no configuration has to be understood for that.
+# Listening addresses are read from the kernel, which avoids parsing the server's configuration.
 
 
 _LISTENING = "0A"
 
 
 def listeners(pid: int) -> list[tuple[str, int]]:
-    """Address and port of each TCP socket that the process listens on, IPv4 first; none for a process that is gone.
+    """Return the address and port of each TCP socket on which a process listens, IPv4 first.
 
-    Where it listens on all addresses, that is the loopback one.
+    A wildcard address is reported as the loopback address. The list is empty if the process has exited.
     """
     try:
         held = {os.readlink(f"/proc/{pid}/fd/{name}") for name in os.listdir(f"/proc/{pid}/fd")}
@@ -293,7 +293,7 @@ def _table(pid: int, name: str) -> Iterator[list[str]]:
 
 
 def _address(text: str) -> str:
-    """From the kernel's words of 32 bits, each in this machine's order of bytes."""
+    """Decode an address from /proc/net/tcp or tcp6, which use 32-bit words in host byte order."""
     digits = text.partition(":")[0]
     words = [int(digits[start : start + 8], 16) for start in range(0, len(digits), 8)]
     packed = b"".join(word.to_bytes(4, sys.byteorder) for word in words)

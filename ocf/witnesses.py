@@ -1,8 +1,8 @@
-"""Whether the network carries a hardware address: neighbours are asked from it, and their answers have to come back.
+"""Test whether the network accepts a virtual MAC address, by probing neighbouring hosts from that address.
 
-A switch with port security, or a hypervisor that forbids forged addresses, drops its frames in silence. The same
-questions from the interface's own address tell that from neighbours who are gone.
-Sources: RFC 5227 (ARP probes), RFC 4861 section 4.3 (neighbour solicitations).
+A switch with port security, or a hypervisor that forbids forged transmits, silently drops such frames. The same probes
+are sent from the interface's own MAC address, to distinguish this case from unreachable neighbours. See RFC 5227 (ARP
+probes) and RFC 4861 section 4.3 (neighbour solicitations).
 """
 
 import contextlib
@@ -19,7 +19,7 @@ from ocf.netlink import KernelInterface
 
 _ASK_AGAIN_S = 0.2
 _SILENCE_S = 0.6
-"""Where not even the interface's own address has an answer by then, nobody is there."""
+"""How long to wait for any reply before concluding that no neighbour is reachable."""
 _ALL_PROTOCOLS = 0x0003
 _ARP, _IPV6 = b"\x08\x06", b"\x86\xdd"
 _ICMPV6, _SOLICITATION, _ADVERTISEMENT = 58, 135, 136
@@ -28,16 +28,19 @@ Neighbour = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 
 class Passage(Enum):
-    """What becomes of frames with a hardware address."""
+    """Whether the network delivers or drops frames from a MAC address."""
 
     CARRIED = auto()
     SWALLOWED = auto()
     UNKNOWN = auto()
-    """No neighbour answers at all."""
+    """No neighbour replied to either MAC address."""
 
 
 def passage(tried: KernelInterface, own: KernelInterface, neighbours: Sequence[Neighbour], limit_s: float) -> Passage:
-    """Ask from both interfaces, which are on one link. A switch has `limit_s` to let the address move to its port."""
+    """Probe the neighbours from both interfaces, and return whether frames from `tried` are delivered.
+
+    The interfaces must be on the same link. The switch has `limit_s` seconds to learn the address's new port.
+    """
     began, is_anybody = time.monotonic(), False
     with _listener(tried) as new, _listener(own) as old:
         while neighbours and time.monotonic() - began < (limit_s if is_anybody else _SILENCE_S):
@@ -62,7 +65,7 @@ def _listener(interface: KernelInterface) -> socket.socket:
 
 
 def _question(mac: bytes, neighbour: Neighbour) -> bytes:
-    """One that changes nothing of what the neighbour knows of addresses in use."""
+    """Build an ARP probe or neighbour solicitation that leaves the neighbour's existing cache entries unchanged."""
     if neighbour.version == 4:
         return arp.frame(1, mac, bytes(4), bytes(6), neighbour.packed)
     source = b"\xfe\x80" + bytes(6) + bytes([mac[0] ^ 2]) + mac[1:3] + b"\xff\xfe" + mac[3:]
