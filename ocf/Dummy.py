@@ -20,7 +20,7 @@ def _stop(call: Call) -> Exit:
 def _monitor(call: Call) -> Exit:
     running = Marker(call, "Dummy", "state").read() is not None
     if not running and not call.is_probe and call.meta("name") == "monitor":
-        fail(Exit.NOT_RUNNING, "the state file is gone")
+        fail(Exit.NOT_RUNNING, "the state file no longer exists")
     return Exit.OK if running else Exit.NOT_RUNNING
 
 

@@ -44,44 +44,46 @@ PARAMETERS = (
     Parameter(
         "device",
         "block device",
-        "The block device, an image file (option loop), an NFS export (server:/path), the directory of a bind mount,\n"
-        "or -U and -L with a UUID or label.",
+        "The source to mount: a block device, an image file (with the loop option), an NFS export "
+        "(server:/path),\nthe source directory of a bind mount, -U UUID or -L LABEL.",
         required=True,
     ),
-    Parameter("directory", "mount point", "The mount point; it is made where it does not exist.", required=True),
-    Parameter("fstype", "filesystem type", "The type of the filesystem; none for bind mounts.", required=True),
-    Parameter("options", "options", "Options for mount -o; bind and bind,ro work too.", default=""),
+    Parameter("directory", "mount point", "The mount point. It is created if it is missing.", required=True),
+    Parameter("fstype", "filesystem type", "The filesystem type. Use 'none' for bind mounts.", required=True),
+    Parameter(
+        "options", "options", "Options to pass to 'mount -o'. Use 'bind' or 'bind,ro' for a bind mount.", default=""
+    ),
     Parameter(
         "statusfile_prefix",
         "status file prefix",
-        "The name of the status file for monitors of depth 20 begins with this.",
+        "Path prefix, relative to the mount point, of the status file that a monitor of depth 20 writes.",
         default=".Filesystem_status/",
     ),
     Parameter(
         "run_fsck",
         "run_fsck",
-        "Whether to check the filesystem before it is mounted: auto (types without a journal), force, or no.",
+        "Whether to run fsck before mounting: auto (only for filesystems without a journal), force (always) or no.",
         default="auto",
     ),
     Parameter(
         "fast_stop",
         "fast stop",
-        "Give a stop up after six seconds; otherwise it is tried until the stop's time is nearly over.",
+        "Fail a stop after at most six seconds. By default, unmounting is retried until shortly before the timeout.",
         kind="boolean",
         default="no",
     ),
     Parameter(
         "force_clones",
         "allow running as a clone, regardless of filesystem type",
-        "Allow clones of a local filesystem. Two nodes that mount the same device destroy it.",
+        "Allow a non-cluster filesystem to be cloned. Mounting the same device on two nodes corrupts its data.",
         kind="boolean",
         default="false",
     ),
     Parameter(
         "force_unmount",
         "Kill processes before unmount",
-        "Whether processes that use the mount are killed at a stop: true, false, or safe. Processes are found without\n"
-        "touching the filesystem, so true is as safe as safe.",
+        "Whether a stop kills the processes that use the filesystem: true, false or safe. The search "
+        "for processes\ndoes not block on a hung filesystem, so true and safe are equivalent.",
         default="true",
     ),
 )
@@ -103,10 +105,10 @@ def check_by_reading(mount: Mount) -> None:
             return
         with _opened(device, os.O_RDONLY, direct=True) as descriptor, mmap.mmap(-1, _BLOCK) as block:
             if os.preadv(descriptor, [block], 0) != _BLOCK:
-                fail(Exit.GENERIC, f"{device} can't be read: it is shorter than {_BLOCK} bytes")
+                fail(Exit.GENERIC, f"cannot read {device}: the device is smaller than {_BLOCK} bytes")
     except OSError as error:
         if device.startswith("/"):
-            fail(Exit.GENERIC, f"{device} can't be read: {error.strerror}")
+            fail(Exit.GENERIC, f"cannot read {device}: {error.strerror}")
 
 
 def check_by_file(call: Call, mount: Mount) -> None:
@@ -126,9 +128,9 @@ def check_by_file(call: Call, mount: Mount) -> None:
             block[:] = bytes(_BLOCK)
             with _opened(path, os.O_RDONLY, direct=direct) as descriptor:
                 if os.preadv(descriptor, [block], 0) != _BLOCK or block[:] != content:
-                    fail(Exit.GENERIC, f"{path} does not hold what was written to it")
+                    fail(Exit.GENERIC, f"the data read from status file {path} differs from the data written")
     except OSError as error:
-        fail(Exit.GENERIC, f"{path} can't be written and read: {error.strerror}")
+        fail(Exit.GENERIC, f"cannot write and read back status file {path}: {error.strerror}")
 
 
 def status_path(call: Call, directory: str) -> str:
@@ -189,19 +191,19 @@ def _reject_system_directory(directory: str) -> None:
 
 def _validate(call: Call) -> None:
     if not call.text("directory").startswith("/"):
-        fail(Exit.NOT_CONFIGURED, f"parameter directory: {call.text('directory')!r} is no absolute path")
+        fail(Exit.NOT_CONFIGURED, f"parameter directory: {call.text('directory')!r} is not an absolute path")
     _reject_system_directory(os.path.normpath(call.text("directory")))
     for name, known in (("run_fsck", ("auto", "force", "no")), ("force_unmount", ("true", "false", "safe"))):
         value = call.text(name)
         if value not in known and name == "run_fsck":
-            fail(Exit.NOT_CONFIGURED, f"parameter {name}: {value!r} is none of {', '.join(known)}")
+            fail(Exit.NOT_CONFIGURED, f"parameter {name}: {value!r} is not one of {', '.join(known)}")
         if name == "force_unmount" and value != "safe":
             call.flag(name)
     cloned = call.meta("clone_max") not in ("", "1")
     shareable = call.text("fstype") in _SHARED or _is_bind(call) or "ro" in _options(call)
     if cloned and not shareable and not call.flag("force_clones"):
         text = f"{call.text('fstype')} on {call.text('device')} must not be mounted on several nodes at once"
-        fail(Exit.NOT_CONFIGURED, f"{text}; force_clones says that it may")
+        fail(Exit.NOT_CONFIGURED, f"{text}. Set force_clones=true only if each node has its own device")
 
 
 def _is_impossible(call: Call) -> bool:
@@ -216,7 +218,7 @@ def _is_impossible(call: Call) -> bool:
     if call.text("device"):
         return False
     if stacked:
-        fail(Exit.NOT_CONFIGURED, f"parameter device is required: it says whose the mount on {directory} is")
+        fail(Exit.NOT_CONFIGURED, f"parameter device is required to identify the mount on {directory}")
     return True
 
 
@@ -241,17 +243,17 @@ def _start(call: Call) -> Exit:
     mount = mounted_at(mounts, directory)
     if mount is not None:
         if is_surely_other(mount, _wanted(call), mounts):
-            fail(Exit.GENERIC, f"{mount.source} is mounted on {directory} already, not {device}")
+            fail(Exit.GENERIC, f"cannot mount {device}: {mount.source} is already mounted on {directory}")
         if belongs_to_machine(mount, device):
             fail(Exit.GENERIC, f"the system has mounted {mount.source} on {directory}. Choose another directory")
         return Exit.OK
     if hidden := mounted_below(mounts, directory):
-        fail(Exit.GENERIC, f"{hidden[0].source} is mounted on {hidden[0].directory}, which would be covered")
+        fail(Exit.GENERIC, f"mounting {directory} would hide {hidden[0].source} on {hidden[0].directory}")
     _require_device(call)
     try:
         Path(directory).mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        fail(Exit.GENERIC, f"mount point {directory} can't be made: {error.strerror}")
+        fail(Exit.GENERIC, f"cannot create mount point {directory}: {error.strerror}")
     _fsck(call)
     _run(_mount_command(call, directory), f"{device} could not be mounted on {directory}")
     return Exit.OK
@@ -289,7 +291,7 @@ def _fsck(call: Call) -> None:
     command = ["fsck", *(["-t", fstype] if fstype else []), "-a", device]
     done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     if done.returncode >= _FSCK_FAILED:
-        fail(Exit.GENERIC, f"fsck of {device} needs a person (exit code {done.returncode})")
+        fail(Exit.GENERIC, f"fsck of {device} failed (exit code {done.returncode}). Repair it manually")
 
 
 def _stop(call: Call) -> Exit:
@@ -340,8 +342,9 @@ AGENT = Agent(
     name="Filesystem",
     version="1.1",
     short="Manages filesystem mounts",
-    long="Mounts a filesystem and unmounts it. The monitor of depth 0 looks whether it is mounted; OCF_CHECK_LEVEL 10\n"
-    "reads the first blocks of the device, 20 writes a status file and reads it back.",
+    long="Mounts and unmounts a filesystem. The default monitor checks that it is mounted. With "
+    "OCF_CHECK_LEVEL 10\nthe monitor also reads from the device. With level 20 it writes a status file "
+    "and reads it back.",
     parameters=PARAMETERS,
     actions=(
         Action("start", 60),

@@ -25,27 +25,28 @@ _DAD_LIMIT_S = 10
 _FOREVER = 2**32 - 1
 
 
-_NO_EFFECT = "Accepted so that configurations move unchanged; it has no effect in this agent."
+_NO_EFFECT = "Accepted for compatibility with existing configurations. This agent ignores the parameter."
 
 PARAMETERS = (
     Parameter(
         "ip",
         "IPv4 or IPv6 address",
-        "The address: IPv4 in dotted notation (192.168.1.1), IPv6 in colon notation (2001:db8::1).\n"
-        "A zone (fe80::5%eth0) selects the interface. A permanent address of a node is rejected.",
+        "The virtual IP address, such as 192.168.1.1 or 2001:db8::1.\nAn IPv6 zone (fe80::5%eth0) "
+        "selects the interface. A permanent address of a node is rejected.",
         required=True,
         unique=True,
     ),
     Parameter(
         "nic",
         "Network interface",
-        "The interface that gets the address; where it is empty, that of the most specific route to the address.\n"
-        "An alias (eth0:1) is understood as interface and label; use iflabel for labels.",
+        "The interface to add the address to. Defaults to the interface of the most specific route to "
+        "the address.\nAn alias such as eth0:1 is read as an interface and a label, but iflabel is "
+        "preferred for labels.",
     ),
     Parameter(
         "cidr_netmask",
         "CIDR netmask",
-        "The prefix length, or a dotted mask for IPv4; where it is empty, that of the route to the address.",
+        "The prefix length, or a dotted netmask for IPv4. Defaults to the prefix length of the route to the address.",
         default="",
         former="netmask",
     ),
@@ -58,7 +59,7 @@ PARAMETERS = (
     Parameter(
         "iflabel",
         "Interface label",
-        "A label that is appended to the interface's name; together at most 15 characters.",
+        "A label to append to the interface name. The result must not exceed 15 characters.",
         default="",
     ),
     Parameter("lvs_support", "Enable support for LVS DR", _NO_EFFECT, kind="boolean", default="false"),
@@ -69,28 +70,28 @@ PARAMETERS = (
     Parameter(
         "unique_clone_address",
         "Create a unique address for cloned instances",
-        "Each instance of a globally unique clone has an address of its own: ip, the next one, and so on.",
+        "Give each instance of a globally unique clone its own address: ip plus the instance number.",
         kind="boolean",
         default="false",
     ),
     Parameter(
         "arp_interval",
         "ARP/NA packet interval in ms",
-        "Time between two announcements to the neighbours, in milliseconds.",
+        "Milliseconds between gratuitous ARP packets (IPv4) or neighbour advertisements (IPv6).",
         kind="integer",
         default="200",
     ),
     Parameter(
         "arp_count",
         "ARP/NA packet count sent during initialization",
-        "How often the neighbours are told at a start; all but the first time in the background.",
+        "Number of times that a start announces the address. All but the first are sent in the background.",
         kind="integer",
         default="5",
     ),
     Parameter(
         "arp_count_refresh",
         "ARP/NA packet count sent during monitoring",
-        "How often the neighbours are told at each monitor.",
+        "Number of times that each monitor announces the address by gratuitous ARP or neighbour advertisement.",
         kind="integer",
         default="0",
     ),
@@ -100,48 +101,48 @@ PARAMETERS = (
     Parameter(
         "flush_routes",
         "Flush kernel routing table on stop",
-        "Flush the kernel's route cache at a stop.",
+        "Flush the kernel's route cache when the resource stops.",
         kind="boolean",
         default="false",
     ),
     Parameter(
         "run_arping",
         "Run arping for IPv4 collision detection check",
-        "Ask on the link whether somebody has the address before it is added; costs half a second.",
+        "Before adding the address, check by ARP that no other host uses it. This takes half a second.",
         kind="boolean",
         default="false",
     ),
     Parameter(
         "nodad",
         "Use nodad flag",
-        "For IPv6: no duplicate address detection.",
+        "Skip IPv6 duplicate address detection.",
         kind="boolean",
         default="false",
     ),
     Parameter(
         "noprefixroute",
         "Use noprefixroute flag",
-        "The kernel makes no route for the address's network.",
+        "Prevent the kernel from creating a route to the address's network.",
         kind="boolean",
         default="false",
     ),
     Parameter(
         "preferred_lft",
         "IPv6 preferred lifetime",
-        "For how many seconds an IPv6 address is preferred as the source of connections, or forever; 0 for one that\n"
-        "is only to be reached.",
+        "Number of seconds for which an IPv6 address is preferred as a source address, or "
+        "'forever'.\nUse 0 for an address that should only receive connections.",
         default="forever",
     ),
     Parameter(
         "network_namespace",
         "Network namespace to use",
-        "Name of the network namespace to work in; it must exist, with the interface in it.",
+        "The network namespace in which to add the address. It must already exist and contain the interface.",
         default="",
     ),
     Parameter(
         "monitor_link",
-        "Fail without a link",
-        "Start and monitor fail where the interface has no link, as when its cable is pulled.",
+        "Fail when the link is down",
+        "Make start and monitor fail if the interface has no carrier, for example because its cable is unplugged.",
         kind="boolean",
         default="false",
     ),
@@ -185,7 +186,7 @@ def _ip(call: Call) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
         number = call.meta("clone") if call.flag("unique_clone_address") else ""
         return ip + int(number) if is_number(number) else ip
     except ValueError:
-        fail(Exit.NOT_CONFIGURED, f"parameter ip: {call.text('ip')!r} is no IPv4 or IPv6 address")
+        fail(Exit.NOT_CONFIGURED, f"parameter ip: {call.text('ip')!r} is not an IPv4 or IPv6 address")
 
 
 def _where_possible(handler: agent.Handler, nothing: Exit) -> agent.Handler:
@@ -197,12 +198,12 @@ def _where_possible(handler: agent.Handler, nothing: Exit) -> agent.Handler:
         try:
             _wanted(call)
         except agent.AgentError as error:
-            sys.stderr.write(f"{error.reason}: nothing can be running\n")
+            sys.stderr.write(f"{error.reason}; treating the resource as stopped\n")
             return nothing
         try:
             return handler(call)
         except NoSuchNamespace as error:
-            sys.stderr.write(f"{error.strerror}: nothing can be running\n")
+            sys.stderr.write(f"{error.strerror}; treating the resource as stopped\n")
             return nothing
 
     return guarded
@@ -217,7 +218,7 @@ def _prefix(text: str, most: int) -> int | None:
     except ValueError:
         prefix = -1
     if not 0 < prefix <= most or ("." in text and most != 32):
-        fail(Exit.NOT_CONFIGURED, f"parameter cidr_netmask: {text!r} is no prefix length from 1 to {most}")
+        fail(Exit.NOT_CONFIGURED, f"parameter cidr_netmask: {text!r} is not a prefix length from 1 to {most}")
     return prefix
 
 
@@ -226,8 +227,8 @@ def _validate(call: Call) -> None:
     _preferred_s(call)
     shared = call.meta("clone_max") not in ("", "1") and not call.flag("unique_clone_address")
     if call.meta("globally_unique").lower() == "true" and shared:
-        reason = "one address shared by globally unique clones is not supported"
-        fail(Exit.NOT_CONFIGURED, f"{reason}; unique_clone_address gives each its own")
+        reason = "the instances of a globally unique clone cannot share one address"
+        fail(Exit.NOT_CONFIGURED, f"{reason}. Set unique_clone_address=true")
 
 
 def _preferred_s(call: Call) -> int | None:
@@ -291,7 +292,7 @@ def _place(kernel: Kernel, wanted: WantedAddress) -> tuple[KernelInterface, int]
     if interface is None:
         interface = kernel.interface(route[0]) if route else None
     if interface is None:
-        fail(Exit.GENERIC, f"no route to {wanted.ip}: name the interface by the parameter nic")
+        fail(Exit.GENERIC, f"no route to {wanted.ip}. Specify the interface with the nic parameter")
     prefix = wanted.prefix or (route[1] if route else 32 if wanted.version == 4 else 128)
     return interface, prefix
 
@@ -318,7 +319,7 @@ def _start(call: Call) -> Exit:
             each.interface for each in kernel.addresses(wanted.ip) if each.index not in (interface.index, LOOPBACK)
         ]
         if elsewhere:
-            fail(Exit.GENERIC, f"{wanted.ip} is on {elsewhere[0]} already, not on {interface.name}")
+            fail(Exit.GENERIC, f"cannot add {wanted.ip} to {interface.name}: it is already on {elsewhere[0]}")
         station = arp.Station(interface.name, interface.index, interface.mac, wanted.ip)
         present = _present(kernel, wanted)
         _reject_permanent(call, wanted, present)
@@ -372,7 +373,7 @@ def _announce(call: Call, station: arp.Station) -> None:
         announcer.announce()
         announcer.repeat_in_background(count - 1, call.number("arp_interval"))
     except OSError as error:
-        sys.stderr.write(f"the neighbours could not be told of {station.ip}: {error.strerror}\n")
+        sys.stderr.write(f"cannot announce {station.ip} on the network: {error.strerror}\n")
 
 
 def _wait_for_duplicate_detection(kernel: Kernel, wanted: WantedAddress) -> None:
@@ -386,7 +387,7 @@ def _wait_for_duplicate_detection(kernel: Kernel, wanted: WantedAddress) -> None
         if found and not any(each.tentative for each in found):
             return
         time.sleep(0.02)
-    fail(Exit.GENERIC, f"duplicate address detection of {wanted.ip} did not end within {_DAD_LIMIT_S} s")
+    fail(Exit.GENERIC, f"duplicate address detection for {wanted.ip} timed out after {_DAD_LIMIT_S} s")
 
 
 def _stop(call: Call) -> Exit:
@@ -396,7 +397,7 @@ def _stop(call: Call) -> Exit:
             kernel.remove(address)
         left = _removable(call, kernel, wanted)
     if left:
-        fail(Exit.GENERIC, f"{wanted.ip} is still on {left[0].interface}")
+        fail(Exit.GENERIC, f"cannot remove {wanted.ip}: it is still on {left[0].interface}")
     with contextlib.suppress(OSError):
         _record(call, wanted).unlink()
     if call.flag("flush_routes"):
@@ -433,7 +434,7 @@ def _refusals(handler: agent.Handler) -> agent.Handler:
             return handler(call)
         except OSError as error:
             code = Exit.PERMISSION if error.errno in (errno.EPERM, errno.EACCES) else Exit.GENERIC
-            fail(code, error.strerror or str(error) or "the kernel refused")
+            fail(code, error.strerror or str(error) or "the kernel rejected the request")
 
     return guarded
 
@@ -450,8 +451,9 @@ AGENT = Agent(
     name="IPaddr2",
     version="1.0",
     short="Manages virtual IPv4 and IPv6 addresses (Linux specific version)",
-    long="Adds an address to an interface and removes it. When it is added, the neighbours are told by unsolicited\n"
-    "ARP (IPv4) or neighbour advertisements (IPv6), the first time before the start is done.",
+    long="Adds a virtual IP address to an interface and removes it again. A start announces the address by "
+    "gratuitous\nARP (IPv4) or neighbour advertisement (IPv6). The first announcement is sent before "
+    "the start completes.",
     parameters=PARAMETERS,
     actions=(
         Action("start", 20),

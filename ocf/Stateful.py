@@ -25,7 +25,7 @@ def _become(call: Call, role: str) -> Exit:
 
 def _start(call: Call) -> Exit:
     if _state(call) == _PROMOTED:
-        fail(Exit.GENERIC, "it is promoted already; a start must not demote it")
+        fail(Exit.GENERIC, "cannot start: the resource is already promoted")
     return _become(call, _UNPROMOTED)
 
 
@@ -37,13 +37,13 @@ def _stop(call: Call) -> Exit:
 
 def _promote(call: Call) -> Exit:
     if _state(call) is None:
-        fail(Exit.NOT_RUNNING, "it is not running")
+        fail(Exit.NOT_RUNNING, "cannot promote: the resource is not running")
     return _become(call, _PROMOTED)
 
 
 def _demote(call: Call) -> Exit:
     if _state(call) is None:
-        fail(Exit.NOT_RUNNING, "it is not running")
+        fail(Exit.NOT_RUNNING, "cannot demote: the resource is not running")
     return _become(call, _UNPROMOTED)
 
 

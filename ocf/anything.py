@@ -77,14 +77,14 @@ def _term_s(call: Call) -> float:
     if is_number(text):
         return float(text)
     if text and not call.tolerant:
-        fail(Exit.NOT_CONFIGURED, f"parameter stop_timeout: {text!r} is no number of seconds")
+        fail(Exit.NOT_CONFIGURED, f"parameter stop_timeout: {text!r} is not a number of seconds")
     return call.limit_s * 2 / 3
 
 
 def _validate(call: Call) -> None:
     _term_s(call)
     if not call.text("binfile").startswith("/"):
-        fail(Exit.NOT_CONFIGURED, f"parameter binfile: {call.text('binfile')!r} is no absolute path")
+        fail(Exit.NOT_CONFIGURED, f"parameter binfile: {call.text('binfile')!r} is not an absolute path")
 
 
 def _user(call: Call) -> pwd.struct_passwd:
@@ -98,9 +98,9 @@ def _check_node(call: Call) -> Exit:
     """Check that the program, its working directory and its user exist on this node."""
     binfile, workdir = call.text("binfile"), call.text("workdir")
     if not (os.path.isfile(binfile) and os.access(binfile, os.X_OK)):
-        fail(Exit.NOT_INSTALLED, f"parameter binfile: {binfile} is no program on this node")
+        fail(Exit.NOT_INSTALLED, f"parameter binfile: {binfile} is not an executable file on this node")
     if workdir and not os.path.isdir(workdir):
-        fail(Exit.NOT_INSTALLED, f"parameter workdir: {workdir} is no directory on this node")
+        fail(Exit.NOT_INSTALLED, f"parameter workdir: {workdir} is not a directory on this node")
     _user(call)
     return Exit.OK
 
@@ -128,10 +128,10 @@ def _start(call: Call) -> Exit:
         write_state(_state(call), processes.text_of(process))
         write_state(_pidfile(call), f"{child.pid}\n")
     with contextlib.suppress(subprocess.TimeoutExpired):
-        fail(Exit.GENERIC, f"{call.text('binfile')} ended at once, with code {child.wait(_ENDS_AT_ONCE_S)}")
+        fail(Exit.GENERIC, f"{call.text('binfile')} exited immediately with code {child.wait(_ENDS_AT_ONCE_S)}")
     while wrong := _hook_fails(call):
         if child.poll() is not None:
-            fail(Exit.GENERIC, f"{call.text('binfile')} ended with code {child.returncode} before it worked")
+            fail(Exit.GENERIC, f"{call.text('binfile')} exited with code {child.returncode} during startup")
         if time.monotonic() - began > call.limit_s - _RESERVE_S:
             fail(Exit.GENERIC, wrong)
         time.sleep(_ASK_AGAIN_S)
@@ -189,7 +189,7 @@ def _end(call: Call, process: Process | None) -> None:
         others = processes.session_of(leader, lambda pid: _is_marked(call, pid))
         left = processes.end(others, [(SIGTERM, min(term_s, kill_s) / 2), (SIGKILL, kill_s / 2)])
     if left:
-        fail(Exit.GENERIC, f"process {left[0].pid} did not end, not even killed")
+        fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
 
 
 def _stop(call: Call) -> Exit:
@@ -206,7 +206,7 @@ def _monitor(call: Call) -> Exit:
     if _running(call) is None:
         noted = _noted(call)
         if noted is not None and not call.is_probe:
-            fail(Exit.NOT_RUNNING, f"process {noted.pid} has ended")
+            fail(Exit.NOT_RUNNING, f"process {noted.pid} has exited")
         return Exit.NOT_RUNNING
     if wrong := _hook_fails(call):
         fail(Exit.GENERIC, wrong)
@@ -216,41 +216,41 @@ def _monitor(call: Call) -> Exit:
 AGENT = Agent(
     name="anything",
     version="1.0",
-    short="Any program as a service",
-    long="Starts a program that stays in the foreground, watches its process, and ends it together with what it has\n"
-    "started. A program that goes to the background by itself needs an option that keeps it from that.",
+    short="Runs any program as a resource",
+    long="Starts a program and monitors its process. A stop terminates the process and its descendants.\nThe "
+    "program must stay in the foreground. If it normally daemonises, pass the option that prevents this.",
     parameters=(
-        Parameter("binfile", "Program", "The program's full path. It has to stay in the foreground.", required=True),
-        Parameter("cmdline_options", "Options", "Options and arguments of the program, as a shell reads them."),
+        Parameter("binfile", "Program", "Absolute path of the program. It must stay in the foreground.", required=True),
+        Parameter("cmdline_options", "Options", "Command-line arguments for the program, in shell syntax."),
         Parameter(
             "workdir",
             "Working directory",
-            "Where the program starts; without it, the user's home directory.",
+            "The program's working directory. Defaults to the user's home directory.",
             default="",
         ),
         Parameter(
             "pidfile",
-            "File for the pid",
-            "Where the pid is written for others. Without it, /run/anything_RESOURCE.pid.",
+            "PID file",
+            "File in which the agent stores the process id. Defaults to /run/anything_RESOURCE.pid.",
         ),
-        Parameter("logfile", "File for the output", "The program's output is added to it.", default="/dev/null"),
-        Parameter("errlogfile", "File for errors", "For standard error, where that shall not go to logfile."),
+        Parameter("logfile", "Log file", "File to which the program's output is appended.", default="/dev/null"),
+        Parameter("errlogfile", "Error log file", "File to which standard error is appended. Defaults to logfile."),
         Parameter(
             "user",
             "User",
-            "Who the program runs as, with the environment of a fresh login but without reading profiles.",
+            "The user to run the program as. It gets a clean login environment, but no shell profile is read.",
             default="root",
         ),
         Parameter(
             "monitor_hook",
-            "Deeper check",
-            "A command of the shell that a monitor runs besides; the service works when it exits with 0. A start\n"
-            "waits for that.",
+            "Health check command",
+            "A shell command that each monitor runs in addition to checking the process. Exit status 0 "
+            "means healthy.\nA start waits until the command succeeds.",
         ),
         Parameter(
             "stop_timeout",
-            "Time to end",
-            "How many seconds after SIGTERM a stop sends SIGKILL. Without it, two thirds of the stop's timeout.",
+            "Delay before SIGKILL",
+            "Seconds that a stop waits between SIGTERM and SIGKILL. Defaults to two thirds of the stop timeout.",
             default="",
         ),
     ),

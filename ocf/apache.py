@@ -54,7 +54,7 @@ def _command(call: Call, program: str, *more: str) -> list[str]:
 
 def _make_directories(call: Call) -> None:
     """Create Apache's runtime directories, without which the configuration test fails."""
-    run(_with_variables(call, _MAKE_DIRECTORIES), "its directories can't be made")
+    run(_with_variables(call, _MAKE_DIRECTORIES), "cannot create Apache's runtime directories")
 
 
 def _server(call: Call) -> Server:
@@ -62,10 +62,10 @@ def _server(call: Call) -> Server:
 
     def plan() -> StartCommand:
         _check_files(call, program)
-        text = run(_command(call, program, "-t", "-D", "DUMP_RUN_CFG"), "the configuration is refused")
+        text = run(_command(call, program, "-t", "-D", "DUMP_RUN_CFG"), "invalid Apache configuration")
         found = _PIDFILE.search(text)
         if found is None:
-            fail(Exit.GENERIC, f"{program} does not tell its pid file")
+            fail(Exit.GENERIC, f"{program} did not report the path of its pid file")
         return StartCommand(_command(call, program), Path(found[1]))
 
     # On SIGWINCH, Apache stops accepting requests and exits after finishing the current ones.
@@ -75,9 +75,9 @@ def _server(call: Call) -> Server:
 def _check_files(call: Call, program: str) -> None:
     configuration = _configuration(call)
     if not program:
-        fail(Exit.NOT_INSTALLED, f"there is neither {call.text('httpd')} nor another Apache on this node")
+        fail(Exit.NOT_INSTALLED, f"Apache is not installed at {call.text('httpd')} or any standard path")
     if not os.path.isfile(configuration):
-        fail(Exit.NOT_INSTALLED, f"parameter configfile: there is no file {configuration or 'of a usual name'}")
+        fail(Exit.NOT_INSTALLED, f"parameter configfile: there is no file {configuration or 'at any standard path'}")
 
 
 def _validate(call: Call) -> None:
@@ -134,71 +134,84 @@ AGENT = Agent(
     name="apache",
     version="1.0",
     short="Apache web server",
-    long="Starts and ends an Apache web server, and asks it for a page at each monitor. Its configuration may be that\n"
-    "of the distribution or a file of its own. Keep the system from starting it too: systemctl disable apache2.\n"
-    "A stop lets it finish its requests for half of the time that it has.",
+    long="Starts and stops an Apache web server. Each monitor requests a page. The server can use the "
+    "distribution's\nconfiguration or a custom file. Disable the system's own service with 'systemctl "
+    "disable apache2'.\nA stop allows half of its timeout for current requests to finish.",
     parameters=(
         Parameter(
             "configfile",
             "Configuration file",
-            "The server's main file. Without it, the distribution's.",
+            "The main configuration file. Defaults to the distribution's file.",
             unique=True,
         ),
         Parameter(
             "httpd",
             "Program",
-            "The server's program. Where it is not there, the distribution's is taken.",
+            "Path of the server executable. If it does not exist, the standard paths are searched.",
             default="/usr/sbin/httpd",
         ),
         Parameter(
             "port",
             "Port",
-            "The port at which monitors ask, for URLs without a host. Without it, one at which the server listens.",
+            "The port that monitors use for URLs without a host. Defaults to a port on which the server listens.",
             kind="integer",
             reloadable=True,
         ),
         Parameter(
             "statusurl",
-            "Page of the monitor",
-            "The page that a monitor looks at: a URL, or a path on this server. It is asked for from the loopback\n"
-            "address. Without it, any answer of the server is good.",
+            "Status page URL",
+            "The page that the monitor requests from the loopback address: a URL, or a path on this "
+            "server.\nIf neither statusurl nor testregex is set, any HTTP response counts as success.",
             reloadable=True,
         ),
         Parameter(
             "testregex",
-            "Content of that page",
-            "An extended regular expression that a line of the page has to match, in any case; without it, the end\n"
-            "of an HTML page.",
+            "Expected content of the status page",
+            "A case-insensitive extended regular expression that must match a line of the status "
+            "page.\nThe default matches the closing html tag.",
             reloadable=True,
         ),
         Parameter(
             "client",
             "HTTP client",
-            "Accepted so that configurations move unchanged; the agent asks for pages itself.",
+            "Accepted for compatibility and ignored. The agent has a built-in HTTP client.",
             default="",
             reloadable=True,
         ),
-        Parameter("testurl", "Page at level 10", "The same for monitors of OCF_CHECK_LEVEL 10.", reloadable=True),
-        Parameter("testregex10", "Content at level 10", "What a line of testurl has to match.", reloadable=True),
         Parameter(
-            "testconffile",
-            "File with tests",
-            "Holds a test for level 10 that nobody else shall read: lines with test NAME, url, match, user, password,\n"
-            "end.",
+            "testurl",
+            "URL for check level 10",
+            "The URL or path that monitors with OCF_CHECK_LEVEL 10 request.",
             reloadable=True,
         ),
-        Parameter("testname", "Name of the test", "Which test of that file; the first without it.", reloadable=True),
-        Parameter("options", "Options", "Further options for the start of the server."),
+        Parameter(
+            "testregex10",
+            "Expected content for check level 10",
+            "A regular expression that must match a line of the page at testurl.",
+            reloadable=True,
+        ),
+        Parameter(
+            "testconffile",
+            "Test definition file",
+            "A file that defines the test for check level 10, which keeps passwords out of the CIB. A "
+            "test consists of\nthe line 'test NAME', lines that begin with url, match, user and "
+            "password, and the line 'end'.",
+            reloadable=True,
+        ),
+        Parameter(
+            "testname", "Name of the test", "The test to use from testconffile. Defaults to the first.", reloadable=True
+        ),
+        Parameter("options", "Options", "Additional command-line options for the server."),
         Parameter(
             "envfiles",
-            "Files with variables",
-            "Files of the shell that set variables for the server, with spaces between them.",
+            "Environment files",
+            "Space-separated list of shell scripts that set environment variables for the server.",
             default="/etc/apache2/envvars",
         ),
         Parameter(
             "use_ipv6",
             "Use IPv6",
-            "Accepted so that configurations move unchanged; the URL says which protocol is used.",
+            "Accepted for compatibility and ignored. The URL determines the IP version.",
             kind="boolean",
             default="false",
             reloadable=True,

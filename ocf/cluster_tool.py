@@ -28,7 +28,7 @@ def _run(name: str, arguments: tuple[str, ...]) -> tuple[str, str]:
     except OSError as error:
         return "", f"{tool}: {error.strerror}"
     except subprocess.TimeoutExpired:
-        return "", f"{tool} did not answer within {LIMIT_S:g} s"
+        return "", f"{tool} timed out after {LIMIT_S:g} s"
     if done.returncode:
         return "", f"{tool} failed ({done.returncode}): {done.stderr.strip()}"
     return done.stdout.strip(), ""

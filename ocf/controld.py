@@ -53,15 +53,15 @@ def _refuse_orphans() -> None:
     The node can neither leave nor recover such lockspaces, so they block the other nodes.
     """
     if (names := _lockspaces()) and not _processes_of("dlm_controld"):
-        fail(Exit.GENERIC, f"the daemon is gone and has left lockspaces ({names}): only a reset of this node ends them")
+        fail(Exit.GENERIC, f"dlm_controld exited with active lockspaces ({names}). Reboot or fence this node")
 
 
 def _monitor(call: Call) -> Exit:
     if not _daemons(call):
         _refuse_orphans()
         return Exit.NOT_RUNNING
-    if "stateful_merge_wait=1" in run(["dlm_tool", "status", "-v"], "the daemon does not answer").split():
-        fail(Exit.GENERIC, "nodes that were apart have kept their locks: one side has to be reset")
+    if "stateful_merge_wait=1" in run(["dlm_tool", "status", "-v"], "dlm_controld does not respond").split():
+        fail(Exit.GENERIC, "both sides of a network partition have kept their DLM locks. Fence one side")
     return Exit.OK
 
 
@@ -76,12 +76,12 @@ def _start(call: Call) -> Exit:
             fail(Exit.NOT_CONFIGURED, f"parameter daemon: {call.text('daemon')} is not dlm_controld")
         _require_fencing(call)
         _prepare_kernel()
-        run([call.text("daemon"), *shlex.split(call.text("args"))], f"{call.text('daemon')} does not start")
+        run([call.text("daemon"), *shlex.split(call.text("args"))], f"cannot start {call.text('daemon')}")
     while not any(CONFIGURATION.glob("dlm/cluster/comms/*")):  # the daemon registers Corosync's members here
         if not _daemons(call):
-            fail(Exit.GENERIC, "the daemon ended at its start: it needs 'engine corosync'; the system's log says more")
+            fail(Exit.GENERIC, "dlm_controld exited during startup. It needs 'engine corosync'; see the system log")
         if time.monotonic() > deadline:
-            fail(Exit.GENERIC, "the daemon learns of no member from Corosync: see 'dlm_tool dump'")
+            fail(Exit.GENERIC, "dlm_controld received no membership from Corosync. See 'dlm_tool dump'")
         time.sleep(_LOOK_S)
     return _monitor(call)
 
@@ -92,15 +92,15 @@ def _require_fencing(call: Call) -> None:
     for name in ("fencing-enabled", "stonith-enabled"):
         if value := ask_tool("crm_attribute", "--type=crm_config", f"--name={name}", "--query", "--quiet"):
             if value.lower() in _NO:
-                fail(Exit.NOT_CONFIGURED, f"{name} is {value}: after the loss of a node all locks would wait for ever")
+                fail(Exit.NOT_CONFIGURED, f"{name} is {value}, but DLM needs fencing to recover a lost node's locks")
             return
 
 
 def _prepare_kernel() -> None:
     if not LOCKSPACES.exists():
-        run(["modprobe", "dlm"], "the kernel has no lock manager")
+        run(["modprobe", "dlm"], "cannot load the dlm kernel module")
     if not os.path.ismount(CONFIGURATION):
-        run(["mount", "-t", "configfs", "configfs", str(CONFIGURATION)], f"{CONFIGURATION} can't be mounted")
+        run(["mount", "-t", "configfs", "configfs", str(CONFIGURATION)], f"cannot mount {CONFIGURATION}")
 
 
 def _stop(call: Call) -> Exit:
@@ -112,14 +112,14 @@ def _stop(call: Call) -> Exit:
     while processes.end(_daemons(call), [(signal.SIGTERM, 1.0)]):
         if time.monotonic() > deadline:
             names = _lockspaces()
-            fail(Exit.GENERIC, f"lockspaces are in use ({names})" if names else "the daemon does not end")
+            fail(Exit.GENERIC, f"lockspaces are in use ({names})" if names else "dlm_controld did not exit")
     _refuse_orphans()
     return Exit.OK
 
 
 def _validate(call: Call) -> None:
     if call.meta("globally_unique").lower() not in ("", *_NO):
-        fail(Exit.NOT_CONFIGURED, "a node has one lock manager: its clone must not be globally-unique")
+        fail(Exit.NOT_CONFIGURED, "the clone must not be globally-unique, because a node runs only one lock manager")
     try:
         shlex.split(call.text("args"))
     except ValueError as error:
@@ -129,21 +129,23 @@ def _validate(call: Call) -> None:
 AGENT = Agent(
     name="controld",
     version="1.0",
-    short="The lock manager DLM, for cluster filesystems",
-    long="Runs dlm_controld, as a clone on all nodes that mount GFS2 or OCFS2, or use lvmlockd.\n"
-    "It needs 'engine corosync' in ha.cf, and fencing.",
+    short="Distributed lock manager (DLM) for cluster filesystems",
+    long="Runs dlm_controld. Configure it as a clone on all nodes that mount GFS2 or OCFS2, or that use "
+    "lvmlockd.\nIt requires fencing, and 'engine corosync' in ha.cf.",
     parameters=(
         Parameter(
             "args",
-            "Options of the daemon",
-            "The default leaves the fencing of nodes that are missing at the start to the cluster.",
+            "Daemon options",
+            "Command-line options for dlm_controld. The default leaves startup fencing to the cluster.",
             default="-s 0",
         ),
-        Parameter("daemon", "The program", "Its name or path.", default="dlm_controld"),
+        Parameter(
+            "daemon", "Daemon executable", "Name or path of the dlm_controld executable.", default="dlm_controld"
+        ),
         Parameter(
             "allow_stonith_disabled",
             "Start without fencing",
-            "Start although the cluster does not fence. After the loss of a node its locks are then never given free.",
+            "Start even if fencing is disabled. The locks of a lost node are then never released.",
             kind="boolean",
             default="false",
         ),

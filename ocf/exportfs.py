@@ -133,18 +133,18 @@ def _owned(call: Call) -> list[Export]:
 def _validate(call: Call) -> None:
     fsid, wanted = call.text("fsid"), _wanted(call)
     if "," in fsid or not fsid.strip():
-        fail(Exit.NOT_CONFIGURED, f"parameter fsid: {fsid!r} is no number, UUID or root")
+        fail(Exit.NOT_CONFIGURED, f"parameter fsid: {fsid!r} is not a number, a UUID or 'root'")
     if len(wanted) > 1 and not (fsid.isascii() and fsid.isdigit()):
-        fail(Exit.NOT_CONFIGURED, f"parameter fsid: {fsid!r} has to be a number for several directories")
+        fail(Exit.NOT_CONFIGURED, f"parameter fsid: {fsid!r} must be a number when several directories are exported")
     if " " in call.text("clientspec").strip():
-        fail(Exit.NOT_CONFIGURED, "parameter clientspec: a resource exports to one client, network or pattern")
+        fail(Exit.NOT_CONFIGURED, "parameter clientspec: specify only one host, network or wildcard per resource")
 
 
 def _check_node(call: Call) -> Exit:
     """Check that the directories exist and that exportfs is installed on this node."""
     for export in _wanted(call):
         if not os.path.isdir(export.directory):
-            fail(Exit.NOT_INSTALLED, f"parameter directory: {export.directory} is no directory on this node")
+            fail(Exit.NOT_INSTALLED, f"parameter directory: {export.directory} is not a directory on this node")
     _exportfs("-s")
     return Exit.OK
 
@@ -186,7 +186,7 @@ def _start(call: Call) -> Exit:
             if said or _line_of(export, _exported()) is None:
                 fail(
                     Exit.GENERIC,
-                    f"{export.directory} can't be exported to {export.client}: {said or 'no reason given'}",
+                    f"cannot export {export.directory} to {export.client}: {said or 'no reason given'}",
                 )
             _restore_clients(call, export.directory)
     return Exit.OK
@@ -217,11 +217,11 @@ def _let_go(call: Call, exports: Sequence[Export], deadline: float) -> None:
             try:
                 unlock.write_text(f"{export.directory}\n", encoding="utf-8")
             except OSError as error:
-                sys.stderr.write(f"the locks on {export.directory} could not be dropped: {error.strerror}\n")
+                sys.stderr.write(f"cannot release the locks on {export.directory}: {error.strerror}\n")
     if call.flag("wait_for_leasetime_on_stop") and lease.exists():
         wait_s = int(lease.read_text(encoding="ascii")) + 2
         if time.monotonic() + wait_s > deadline:
-            sys.stderr.write(f"the stop's timeout is too short for the lease time, which takes {wait_s} s\n")
+            sys.stderr.write(f"the stop timeout is too short to wait {wait_s} s for NFSv4 leases to expire\n")
         time.sleep(max(0.0, min(wait_s, deadline - time.monotonic())))
 
 
@@ -231,7 +231,9 @@ def _monitor(call: Call) -> Exit:
     if len(missing) == len(wanted):
         return Exit.NOT_RUNNING
     if missing:
-        fail(Exit.GENERIC, f"{missing[0].directory} is not exported to {missing[0].client}, others are")
+        fail(
+            Exit.GENERIC, f"only some exports are active: {missing[0].directory} is not exported to {missing[0].client}"
+        )
     if not call.is_probe:
         for export in wanted:
             _keep_clients(call, export.directory)
@@ -263,7 +265,7 @@ def _keep_clients(call: Call, directory: str) -> None:
         try:
             backup.write_text("".join(f"{line}\n" for line in lines), encoding="utf-8", errors="surrogateescape")
         except OSError as error:  # the exported directory may be read-only
-            sys.stderr.write(f"the clients of {directory} can't be kept in {backup}: {error.strerror}\n")
+            sys.stderr.write(f"cannot save the NFS clients of {directory} in {backup}: {error.strerror}\n")
 
 
 def _restore_clients(call: Call, directory: str) -> None:
@@ -279,45 +281,47 @@ AGENT = Agent(
     name="exportfs",
     version="1.0",
     short="NFS exports",
-    long="Exports directories by the kernel's NFS server, which has to run on every node; start it with the system.\n"
-    "Order it after the filesystem and before the address: clients then find everything in place.",
+    long="Exports directories through the kernel's NFS server, which must be running on the node.\nStart "
+    "this resource after the filesystem and before the virtual IP, so that clients always find the "
+    "export.",
     parameters=(
         Parameter(
             "clientspec",
             "Clients",
-            "For whom the directories are there, as exports(5) has it: a host, a network, a pattern or *. One for\n"
-            "each resource.",
+            "The clients that may mount the directories: a host, a network, a wildcard or *. See "
+            "exports(5).\nEach resource accepts one value.",
             required=True,
         ),
-        Parameter("options", "Options", "Options of the export, with commas between them; see exports(5)."),
-        Parameter("directory", "Directories", "What is exported, with spaces between them.", required=True),
+        Parameter("options", "Options", "Comma-separated export options. See exports(5)."),
+        Parameter("directory", "Directories", "Space-separated list of the directories to export.", required=True),
         Parameter(
             "fsid",
-            "Number of the filesystem",
-            "By what clients know the filesystem again on another node: a number or a UUID that no other export has.\n"
-            "Further directories get the numbers that follow. 0 or root is the root of NFSv4.",
+            "Filesystem identifier",
+            "A number or UUID, unique among all exports, by which clients recognise the filesystem "
+            "after a failover.\nAdditional directories get consecutive numbers. Use 0 or 'root' for the "
+            "NFSv4 root.",
             required=True,
         ),
         Parameter(
             "unlock_on_stop",
-            "Drop locks at a stop",
-            "Drop the locks that clients have on the filesystem, which could not be unmounted with them.",
+            "Release locks on stop",
+            "Release the clients' locks on stop. They would otherwise prevent the filesystem from being unmounted.",
             kind="boolean",
             default="1",
         ),
         Parameter(
             "wait_for_leasetime_on_stop",
             "Wait for NFSv4 clients",
-            "Wait at a stop until the kernel has forgotten what NFSv4 clients had open. The stop's timeout has to be\n"
-            "longer than /proc/fs/nfsd/nfsv4leasetime.",
+            "On stop, wait for the leases of NFSv4 clients to expire. The stop timeout must be longer "
+            "than\nthe value in /proc/fs/nfsd/nfsv4leasetime.",
             kind="boolean",
             default="0",
         ),
         Parameter(
             "rmtab_backup",
-            "File for the clients",
-            "Where in the directory the list of its NFSv3 clients is kept, so that the next node has it; none for no\n"
-            "such file.",
+            "Client list backup",
+            "File, relative to the exported directory, in which the list of NFSv3 clients is saved for "
+            "a failover.\nUse 'none' to disable the backup.",
             default=".rmtab",
         ),
     ),

@@ -54,7 +54,7 @@ def read_url(text: str) -> Url:
     """Parse an http or https URL. Raise PageError for anything else."""
     found = _URL.fullmatch(text)
     if found is None or not found[3] or any(each.isspace() for each in text):
-        raise PageError(f"{text!r} is no URL: expected http://HOST[:PORT]/PATH")
+        raise PageError(f"{text!r} is not a URL: expected http://HOST[:PORT]/PATH")
     scheme = found[1].lower()
     path = found[5] or "/"
     port = int(found[4] or _PORTS[scheme])
@@ -81,7 +81,7 @@ def fetch(text: str, limit_s: float, user: str = "") -> Page:
         if following.host != url.host:
             return page
         url = following
-    raise PageError(f"{text} leads in a circle")
+    raise PageError(f"too many redirects for {text}")
 
 
 def _ask(url: Url, user: str, deadline: float) -> bytes:
@@ -103,7 +103,7 @@ def _ask(url: Url, user: str, deadline: float) -> bytes:
                 data += received
             return bytes(data)
     except TimeoutError:
-        raise PageError(f"port {url.port} of {url.host} does not answer in time") from None
+        raise PageError(f"the request to port {url.port} of {url.host} timed out") from None
     except OSError as error:
         raise PageError(f"port {url.port} of {url.host}: {error.strerror or error}") from None
 
@@ -111,7 +111,7 @@ def _ask(url: Url, user: str, deadline: float) -> bytes:
 @contextlib.contextmanager
 def _connection(url: Url, deadline: float) -> Iterator[socket.socket]:
     """Connect from the loopback address, trying each address of the host in turn."""
-    wrong: OSError = OSError(f"{url.host} has no address")
+    wrong: OSError = OSError(f"cannot resolve {url.host}")
     for family, _, _, _, address in socket.getaddrinfo(url.host, url.port, type=socket.SOCK_STREAM):
         with socket.socket(family, socket.SOCK_STREAM) as plain:
             try:
@@ -138,7 +138,7 @@ def _answer(data: bytes) -> Page:
     head, _, body = data.partition(b"\r\n\r\n")
     status = _STATUS.match(head)
     if status is None:
-        raise PageError("the answer is none of a web server")
+        raise PageError("the response is not valid HTTP")
     fields = [line.partition(":") for line in head.decode("latin-1").split("\r\n")[1:]]
     location = next((value.strip() for name, _, value in fields if name.lower() == "location"), "")
     return Page(int(status[1]), body.decode("utf-8", "replace"), location)

@@ -40,7 +40,7 @@ def answering(targets: list[Target], patience: EchoSchedule, source: str = "") -
     `source` is the local address or interface to send from. Raise OSError if the source does not exist or the process
     is not permitted to send ICMP.
     """
-    assert len(targets) <= TARGETS_MAX, "the caller bounds them"
+    assert len(targets) <= TARGETS_MAX, "the caller must limit the number of targets"
     waiting = set(range(len(targets)))
     with contextlib.ExitStack() as stack:
         doors = {

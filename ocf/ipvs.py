@@ -83,11 +83,11 @@ def _start(call: Call) -> Exit:
 def _explain(call: Call, program: str, code: int) -> None:
     """Raise AgentError with the reason why keepalived exited during startup."""
     if not _KERNELS_TABLE.exists():
-        fail(Exit.NOT_INSTALLED, "this node's kernel has no IPVS: the module ip_vs can't be loaded")
+        fail(Exit.NOT_INSTALLED, "the kernel does not support IPVS: cannot load the ip_vs module")
     said = patience.run([program, "--config-test", f"--use-file={call.text('config')}"], call.limit_s / 4).output
     fail(
         Exit.GENERIC,
-        f"keepalived ended at once, with code {code}: {said.strip().partition(chr(10))[0] or 'see its log'}",
+        f"keepalived exited immediately with code {code}: {said.strip().partition(chr(10))[0] or 'see its log'}",
     )
 
 
@@ -96,7 +96,7 @@ def _stop(call: Call) -> Exit:
         # The checker removes the virtual servers from the kernel when it exits, even if its parent was killed.
         both = [noted, *filter(None, [_checker(call, noted)])]
         if left := processes.end(both, [(SIGTERM, call.limit_s / 2), (SIGKILL, call.limit_s / 4)]):
-            fail(Exit.GENERIC, f"process {left[0].pid} did not end, not even killed")
+            fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
     for ending in (*_PIDS.values(), "state"):
         _file(call, ending).unlink(missing_ok=True)
     return Exit.OK
@@ -107,9 +107,9 @@ def _monitor(call: Call) -> Exit:
     if noted is None:
         return Exit.NOT_RUNNING
     if not processes.lives(noted):
-        fail(Exit.NOT_RUNNING, f"keepalived (process {noted.pid}) has ended")
+        fail(Exit.NOT_RUNNING, f"keepalived (process {noted.pid}) has exited")
     if _checker(call, noted) is None:
-        fail(Exit.GENERIC, "keepalived runs without its checker")
+        fail(Exit.GENERIC, "keepalived's health checker process is not running")
     return Exit.OK
 
 
@@ -122,16 +122,22 @@ def _reload(call: Call) -> Exit:
 AGENT = Agent(
     name="ipvs",
     version="1.0",
-    short="Virtual servers of IPVS, with keepalived's health checks",
-    long="Runs 'keepalived --check' with a file of virtual servers: it fills the kernel's table and watches the real\n"
-    "servers, and does no VRRP. In a group it stands behind the addresses.",
+    short="IPVS load balancer with keepalived health checks",
+    long="Runs 'keepalived --check', which configures IPVS virtual servers and checks their real "
+    "servers.\nVRRP is not used. In a group, list this resource after the virtual IP addresses.",
     parameters=(
-        Parameter("config", "keepalived's file", "A keepalived.conf with virtual_server.", required=True, unique=True),
-        Parameter("program", "Program", "keepalived, or its full path.", default="keepalived"),
+        Parameter(
+            "config",
+            "Configuration file",
+            "Path of a keepalived.conf that contains virtual_server sections.",
+            required=True,
+            unique=True,
+        ),
+        Parameter("program", "Program", "Name or absolute path of the keepalived executable.", default="keepalived"),
         Parameter(
             "revision",
-            "Revision of the file",
-            "Any text. When it is changed keepalived reads its file again, and connections stay.",
+            "Configuration revision",
+            "Arbitrary text. Change it to make keepalived reload its configuration without dropping connections.",
             reloadable=True,
         ),
     ),

@@ -76,7 +76,7 @@ def unmount_there(view: MountTable, directory: str) -> str:
     This uses the system call directly, because a container may not have the umount command.
     """
     said = patience.answer(lambda: _unmount_in(view.process, directory), _LIMIT_S)
-    return "the kernel did not answer" if said is None else said
+    return "the system call failed or timed out" if said is None else said
 
 
 def _unmount_in(process: str, directory: str) -> str:

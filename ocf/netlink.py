@@ -136,7 +136,7 @@ class _Conversation:
             answers = self._answers(flags)
             if answers is not None:
                 return answers
-        raise OSError(errno.EINTR, "the kernel's tables change all the time")
+        raise OSError(errno.EINTR, "netlink dump was repeatedly interrupted by network changes")
 
     def order(self, kind: int, body: bytes) -> None:
         """Send an encoded request and wait for its acknowledgement. Raise OSError on failure."""
@@ -312,7 +312,7 @@ class Kernel:
         try:
             self._kernel.ask(_NEW_LINK, _ACK, order)
         except OSError as error:
-            raise KernelRefused(error.errno, f"{interface.name} can't be brought up: {error.strerror}") from error
+            raise KernelRefused(error.errno, f"cannot bring up {interface.name}: {error.strerror}") from error
 
     def _name(self, index: int) -> str:
         if not self._names:

@@ -34,7 +34,7 @@ def addresses_of(call: Call, parameter: str) -> list[str]:
     found = call.text(parameter).replace(",", " ").split()
     for address in found:
         if not HOST.fullmatch(address):
-            fail(Exit.NOT_CONFIGURED, f"parameter {parameter}: {address!r} is no address and no name of a host")
+            fail(Exit.NOT_CONFIGURED, f"parameter {parameter}: {address!r} is not an IP address or host name")
     return found
 
 
@@ -75,7 +75,7 @@ def owner() -> os.stat_result:
         return (own_directory() / _HOLDING).stat()
     except FileNotFoundError:
         packages = "Debian, SUSE: nfs-kernel-server; RHEL: nfs-utils"
-        fail(Exit.NOT_INSTALLED, f"there is no {own_directory() / _HOLDING} ({packages})")
+        fail(Exit.NOT_INSTALLED, f"{own_directory() / _HOLDING} does not exist. Install NFS ({packages})")
 
 
 def tell(addresses: Sequence[str], options: Sequence[str]) -> None:
@@ -91,7 +91,7 @@ def tell(addresses: Sequence[str], options: Sequence[str]) -> None:
         file.unlink()
     for address, directory in directories.items():
         command = ["sm-notify", "-f", *options, "-P", str(directory)]
-        run(_from(address, directory, command) if address else command, "the clients can't be told")
+        run(_from(address, directory, command) if address else command, "cannot notify the NFS clients")
 
 
 def _from(address: str, directory: Path, command: Sequence[str]) -> list[str]:
@@ -117,7 +117,7 @@ def end_telling() -> None:
     """
     found = [processes.process(int(name)) for name in os.listdir("/proc") if name.isdecimal() and _tells(int(name))]
     if left := processes.end([each for each in found if each is not None], [(SIGTERM, 2.0), (SIGKILL, 5.0)]):
-        fail(Exit.GENERIC, f"process {left[0].pid} did not end, not even killed")
+        fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
 
 
 def _tells(pid: int) -> bool:

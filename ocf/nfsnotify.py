@@ -41,16 +41,17 @@ def _monitor(call: Call) -> Exit:
 AGENT = Agent(
     name="nfsnotify",
     version="1.0",
-    short="Tells NFSv3 clients to reclaim their locks",
-    long="Belongs behind the shipped nfsserver, which has nfs_no_notify, and behind its address. Clients that are not\n"
-    "told believe to have locks that the server gives to others.",
+    short="Notifies NFSv3 clients to reclaim their locks",
+    long="Start this resource after the built-in nfsserver agent (with nfs_no_notify=true) and after its "
+    "virtual IP.\nWithout a notification, clients keep relying on locks that the server may grant to "
+    "other clients.",
     parameters=(
         Parameter(
             "source_host",
-            "Addresses of the server",
-            "The addresses that clients have mounted, with commas between them. Without it, the node's own.",
+            "Server addresses",
+            "Comma-separated list of the server addresses that clients mount. Defaults to the node's own address.",
         ),
-        Parameter("notify_args", "Options", "Further options for sm-notify."),
+        Parameter("notify_args", "Options", "Additional command-line options for sm-notify."),
     ),
     actions=(
         Action("start", 90),

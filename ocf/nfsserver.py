@@ -39,9 +39,9 @@ def _validate(call: Call) -> None:
     nfs_clients.addresses_of(call, "nfs_ip")
     scope, shared = call.text("nfs_server_scope"), call.text("nfs_shared_infodir")
     if scope and not (nfs_clients.HOST.fullmatch(scope) and len(scope) <= 64):
-        fail(Exit.NOT_CONFIGURED, f"parameter nfs_server_scope: {scope!r} is not like the name of a host")
+        fail(Exit.NOT_CONFIGURED, f"parameter nfs_server_scope: {scope!r} is not a valid host name")
     if shared and not shared.startswith("/"):
-        fail(Exit.NOT_CONFIGURED, f"parameter nfs_shared_infodir: {shared!r} is no path from the root directory on")
+        fail(Exit.NOT_CONFIGURED, f"parameter nfs_shared_infodir: {shared!r} is not an absolute path")
 
 
 def _is_installed() -> bool:
@@ -50,13 +50,13 @@ def _is_installed() -> bool:
 
 def _check_node(_: Call) -> Exit:
     if not _is_installed():
-        fail(Exit.NOT_INSTALLED, "it takes systemd and rpc.nfsd (Debian, SUSE: nfs-kernel-server; RHEL: nfs-utils)")
+        fail(Exit.NOT_INSTALLED, "systemd and rpc.nfsd are required (Debian, SUSE: nfs-kernel-server; RHEL: nfs-utils)")
     return Exit.OK
 
 
 def _states() -> dict[str, str]:
     """Return the systemd ActiveState of each NFS unit."""
-    said = run(["systemctl", "show", "--value", "--property=ActiveState", *_UNITS], "systemd does not answer")
+    said = run(["systemctl", "show", "--value", "--property=ActiveState", *_UNITS], "cannot query systemd")
     return dict(zip(_UNITS, said.split(), strict=False))
 
 
@@ -92,9 +92,9 @@ def _monitor(call: Call) -> Exit:
     if not _is_installed() or not (_serves() or (is_bound and _is_covered())):
         return Exit.NOT_RUNNING
     if not _serves():
-        fail(Exit.GENERIC, "the kernel's server has no threads")
+        fail(Exit.GENERIC, "the kernel's NFS server has no running threads")
     if call.text("nfs_shared_infodir") and not is_bound:
-        fail(Exit.GENERIC, "the server runs with a state of this node's: 'systemctl disable --now nfs-server'")
+        fail(Exit.GENERIC, "the NFS server is not using nfs_shared_infodir. Run 'systemctl disable --now nfs-server'")
     states = _states()
     for unit in (_SERVER, _MOUNTD, *([] if call.flag("nfsv4_only") else [_STATD])):
         if states.get(unit) not in ("active", "reloading"):
@@ -122,7 +122,7 @@ def _start(call: Call) -> Exit:
         _bind(Path(call.text("nfs_shared_infodir")))
     nfs_clients.hold_back()
     _write_drop_ins(call.text("nfs_server_scope"))
-    run(["systemctl", "start", _SERVER], "it does not start")
+    run(["systemctl", "start", _SERVER], "cannot start the NFS server")
     if not call.flag("nfs_no_notify"):
         retry = call.text("nfs_smnotify_retry_time")
         options = [*(["-d"] if call.flag("nfs_notify_foreground") else []), *(["-m", retry] if retry else [])]
@@ -139,7 +139,7 @@ def _bind(shared: Path) -> None:
         (shared / "etab").write_bytes(b"")  # the exportfs resources recreate the exports
     except OSError as error:
         fail(Exit.GENERIC, f"parameter nfs_shared_infodir: {error.filename}: {error.strerror}")
-    run(["mount", "--bind", str(shared), str(STATE)], f"{shared} can't be put at {STATE}")
+    run(["mount", "--bind", str(shared), str(STATE)], f"cannot bind-mount {shared} on {STATE}")
 
 
 def _drop_in(unit: str) -> Path:
@@ -164,15 +164,15 @@ def _remove_drop_ins() -> None:
 
 
 def _reload() -> None:
-    run(["systemctl", "daemon-reload"], "systemd does not read its units")
+    run(["systemctl", "daemon-reload"], "'systemctl daemon-reload' failed")
 
 
 def _stop_units() -> None:
     _remove_drop_ins()
     if busy := [unit for unit, state in _states().items() if state not in ("inactive", "failed")]:
-        run(["systemctl", "stop", *busy], "it does not stop")
+        run(["systemctl", "stop", *busy], "cannot stop the NFS server")
     if _serves():  # started outside systemd
-        run(["rpc.nfsd", "0"], "it does not stop")
+        run(["rpc.nfsd", "0"], "cannot stop the NFS server")
 
 
 def _stop(call: Call) -> Exit:
@@ -181,11 +181,11 @@ def _stop(call: Call) -> Exit:
     try:
         nfs_clients.keep()
     except OSError as error:  # a failed disk must not prevent the stop
-        sys.stderr.write(f"the clients that hold locks can't be kept: {error}\n")
+        sys.stderr.write(f"cannot save the list of NFS clients that hold locks: {error}\n")
     nfs_clients.end_telling()
     _stop_units()
     if call.text("nfs_shared_infodir") and _is_covered():
-        run(["umount", str(STATE)], f"{STATE} can't be unmounted")
+        run(["umount", str(STATE)], f"cannot unmount {STATE}")
     return Exit.OK
 
 
@@ -193,61 +193,62 @@ AGENT = Agent(
     name="nfsserver",
     version="1.0",
     short="NFS server",
-    long="Starts and stops the kernel's NFS server by the units of systemd. Keep the system from starting it too:\n"
-    "systemctl disable --now nfs-server. Clients keep their locks over a takeover in a group of Filesystem, nfsserver\n"
-    "with nfs_shared_infodir, nfs_server_scope and nfs_no_notify, exportfs, the address and nfsnotify.",
+    long="Starts and stops the kernel's NFS server through systemd. Disable the system's own service "
+    "with\n'systemctl disable --now nfs-server'. To preserve client locks across a failover, set "
+    "nfs_shared_infodir,\nnfs_server_scope and nfs_no_notify, and use a group of Filesystem, nfsserver, "
+    "exportfs, IPaddr2 and nfsnotify.",
     parameters=(
         Parameter(
             "nfs_shared_infodir",
-            "Directory of the state",
-            "Where the server keeps which clients hold locks: on a filesystem that moves along.",
+            "Shared state directory",
+            "Directory in which the server records the clients that hold locks. It must fail over with the server.",
         ),
         Parameter(
             "nfs_server_scope",
-            "Name of the server",
-            "What the server calls itself on every node. NFSv4 clients reclaim nothing from one of another name.",
+            "Server scope",
+            "The name that the server reports on every node. NFSv4 clients reclaim locks only if it is unchanged.",
         ),
         Parameter(
             "nfs_no_notify",
-            "Tell no clients",
-            "Leave it to nfsnotify to tell NFSv3 clients of the start: where the address is started after the server.",
+            "Do not notify clients",
+            "Leave the notification of NFSv3 clients to nfsnotify. Set this if the virtual IP starts after the server.",
             kind="boolean",
             default="false",
         ),
         Parameter(
             "nfs_ip",
-            "Addresses of the server",
-            "From where NFSv3 clients are told of the start, with commas between them. They have to be there before.",
+            "Server addresses",
+            "Comma-separated source addresses for notifying NFSv3 clients. They must be up before the server starts.",
         ),
         Parameter(
             "nfs_notify_foreground",
-            "Wait for the clients",
-            "The start ends only when all NFSv3 clients have been told.",
+            "Wait for notifications",
+            "Make the start wait until all NFSv3 clients have been notified.",
             kind="boolean",
             default="false",
         ),
         Parameter(
             "nfs_smnotify_retry_time",
-            "Time for the clients",
-            "For how many minutes clients that do not answer are called; 0: for ever.",
+            "Notification retry period",
+            "Number of minutes for which unreachable clients are retried. Use 0 to retry indefinitely.",
             kind="integer",
         ),
         Parameter(
             "nfsv4_only",
             "NFSv4 only",
-            "It works without statd. Which versions are served is said in /etc/nfs.conf.",
+            "Do not require statd to be running. Set the NFS versions to serve in /etc/nfs.conf.",
             kind="boolean",
             default="false",
         ),
         Parameter(
             "nfs_init_script",
             "Init script",
-            "Accepted so that configurations move unchanged; the server is started by its unit.",
+            "Accepted for compatibility and ignored. The server is started through systemd.",
         ),
         Parameter(
             "rpcpipefs_dir",
             "Directory of rpc_pipefs",
-            "Accepted so that configurations move unchanged; it is mounted where /etc/nfs.conf says.",
+            "Accepted for compatibility and ignored. Set the rpc_pipefs mount point in /etc/nfs.conf.",
         ),
     ),
     actions=(

@@ -37,12 +37,12 @@ def _arguments(call: Call, extra: str = "") -> list[str]:
 
 def _named_pidfile(call: Call, program: str) -> str:
     """Return the pid file that the configuration or options set, or "". Raise AgentError if they are invalid."""
-    text = run([program, *_arguments(call), "-T"], "the configuration is refused")
+    text = run([program, *_arguments(call), "-T"], "invalid nginx configuration")
     found = _PIDFILE.search(" ".join(words_of(call, "options"))) or _PIDFILE.search(_COMMENT.sub("", text))
     name = found[1].strip().strip("\"'") if found else ""
     if not name or name.startswith("/"):
         return name
-    prefix = _PREFIX.search(run([program, "-V"], "it does not tell its version"))
+    prefix = _PREFIX.search(run([program, "-V"], "cannot query the nginx build options"))
     return os.path.join(prefix[1] if prefix else "/", name)
 
 
@@ -62,7 +62,7 @@ def _server(call: Call) -> Server:
 def _check_files(call: Call, program: str) -> None:
     configuration = call.text("configfile")
     if not program:
-        fail(Exit.NOT_INSTALLED, f"there is neither {call.text('httpd')} nor another nginx on this node")
+        fail(Exit.NOT_INSTALLED, f"nginx is not installed at {call.text('httpd')} or any standard path")
     if configuration and not os.path.isfile(configuration):
         fail(Exit.NOT_INSTALLED, f"parameter configfile: there is no file {configuration}")
 
@@ -134,67 +134,81 @@ AGENT = Agent(
     name="nginx",
     version="1.0",
     short="nginx web and proxy server",
-    long="Starts and ends an nginx server, and watches its main process. Monitors with OCF_CHECK_LEVEL 10, 20 and 30\n"
-    "also look at its status page, at another page, or run a command. Its configuration may be that of the\n"
-    "distribution or a file of its own. Keep the system from starting it too: systemctl disable nginx.\n"
-    "A stop lets it finish its requests for half of the time that it has.",
+    long="Starts and stops an nginx server and monitors its main process. A monitor with OCF_CHECK_LEVEL 10 "
+    "also\nchecks the status page, level 20 checks another page, and level 30 runs a command. The "
+    "server can use the\ndistribution's configuration or a custom file. Disable the system's own "
+    "service with 'systemctl disable nginx'.\nA stop allows half of its timeout for current requests to "
+    "finish.",
     parameters=(
         Parameter(
             "configfile",
             "Configuration file",
-            "The server's main file. Without it, the one that the program was built for.",
+            "The main configuration file. Defaults to the path that is compiled into nginx.",
             unique=True,
         ),
         Parameter(
             "httpd",
             "Program",
-            "The server's program. Where it is not there, the distribution's is taken.",
+            "Path of the server executable. If it does not exist, the standard paths are searched.",
             default="/usr/sbin/nginx",
         ),
         Parameter(
             "port",
             "Port",
-            "The port at which monitors ask, for URLs without a host. Without it, one at which the server listens.",
+            "The port that monitors use for URLs without a host. Defaults to a port on which the server listens.",
             kind="integer",
             reloadable=True,
         ),
         Parameter(
             "status10url",
-            "Page at level 10",
-            "The page that monitors of level 10 look at: a URL, or a path on this server. It is asked for from the\n"
-            "loopback address. Without it, /nginx_status, where the configuration has to have stub_status.",
+            "URL for check level 10",
+            "The page that monitors of level 10 request from the loopback address: a URL, or a path on "
+            "this server.\nDefaults to /nginx_status, for which stub_status must be configured.",
             reloadable=True,
         ),
         Parameter(
             "status10regex",
-            "Content at level 10",
-            "An extended regular expression that a line of the page has to match, in any case.",
+            "Expected content for check level 10",
+            "A case-insensitive extended regular expression that must match a line of the page at status10url.",
             default="Reading: [0-9]+ Writing: [0-9]+ Waiting: [0-9]+",
             reloadable=True,
         ),
         Parameter(
             "testclient",
             "HTTP client",
-            "Accepted so that configurations move unchanged; the agent asks for pages itself.",
+            "Accepted for compatibility and ignored. The agent has a built-in HTTP client.",
             reloadable=True,
         ),
-        Parameter("test20url", "Page at level 20", "The same for monitors of level 20.", reloadable=True),
-        Parameter("test20regex", "Content at level 20", "What a line of test20url has to match.", reloadable=True),
+        Parameter(
+            "test20url", "URL for check level 20", "The URL or path that monitors of level 20 request.", reloadable=True
+        ),
+        Parameter(
+            "test20regex",
+            "Expected content for check level 20",
+            "A regular expression that must match a line of the page at test20url.",
+            reloadable=True,
+        ),
         Parameter(
             "test20conffile",
-            "File with tests",
-            "Holds a test for level 20 that nobody else shall read: lines with test NAME, url, match, user, password,\n"
-            "end.",
+            "Test definition file",
+            "A file that defines the test for check level 20, which keeps passwords out of the CIB. A "
+            "test consists of\nthe line 'test NAME', lines that begin with url, match, user and "
+            "password, and the line 'end'.",
             reloadable=True,
         ),
-        Parameter("test20name", "Name of the test", "Which test of that file; the first without it.", reloadable=True),
+        Parameter(
+            "test20name",
+            "Name of the test",
+            "The test to use from test20conffile. Defaults to the first.",
+            reloadable=True,
+        ),
         Parameter(
             "external_monitor30_cmd",
-            "Command at level 30",
-            "A command of the shell; the server works when it exits with 0.",
+            "Command for check level 30",
+            "A shell command that monitors of level 30 run. Exit status 0 means that the server is healthy.",
             reloadable=True,
         ),
-        Parameter("options", "Options", "Further options for the start of the server."),
+        Parameter("options", "Options", "Additional command-line options for the server."),
     ),
     actions=(
         Action("start", 40),

@@ -32,7 +32,7 @@ class Check:
         except PageError as error:
             fail(Exit.GENERIC, f"{self.url}: {error}")
         if not page.good:
-            fail(Exit.GENERIC, f"{self.url} answers with status {page.status}")
+            fail(Exit.GENERIC, f"{self.url} returned HTTP status {page.status}")
         wanted = expression(self.match)
         if not any(wanted.search(line) for line in page.text.splitlines()):
             fail(Exit.GENERIC, f"{self.url} has no line that matches {self.match!r}")
@@ -44,7 +44,7 @@ def expression(text: str) -> re.Pattern[str]:
     try:
         return re.compile(known, re.IGNORECASE)
     except re.error as error:
-        fail(Exit.NOT_CONFIGURED, f"{text!r} is no regular expression: {error}")
+        fail(Exit.NOT_CONFIGURED, f"{text!r} is not a valid regular expression: {error}")
 
 
 def check_url(name: str, text: str) -> None:
@@ -76,9 +76,9 @@ def read_check(path: Path, name: str, server: str) -> Check:
         elif key in _KEYWORDS:
             found[key] = value.strip()
         elif key and not key.startswith("#"):
-            fail(Exit.NOT_CONFIGURED, f"{path}, line {number}: {key!r} is none of {', '.join(_KEYWORDS)}, end")
+            fail(Exit.NOT_CONFIGURED, f"{path}, line {number}: {key!r} is not one of {', '.join(_KEYWORDS)}, end")
     if not found or not found.get("url") or not found.get("match"):
-        fail(Exit.NOT_CONFIGURED, f"{path} has no test {name or 'at all'} with url and match")
+        fail(Exit.NOT_CONFIGURED, f"{path} has no test {name or 'definition'} with both 'url' and 'match'")
     user = f"{found['user']}:{found.get('password', '')}" if found.get("user") else ""
     url = found["url"]
     return Check(server + url if url.startswith("/") else url, found["match"], user)

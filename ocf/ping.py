@@ -71,7 +71,7 @@ def _seconds(call: Call, name: str) -> float:
     except (ValueError, KeyError):
         value = -1.0
     if not 0 <= value < math.inf:
-        fail(Exit.NOT_CONFIGURED, f"parameter {name}: {text!r} is no duration, such as 5s or 500ms")
+        fail(Exit.NOT_CONFIGURED, f"parameter {name}: {text!r} is not a duration such as 5s or 500ms")
     return value
 
 
@@ -87,13 +87,13 @@ def _source(call: Call) -> str:
 
 def _validate(call: Call) -> None:
     if not _hosts(call):
-        fail(Exit.NOT_CONFIGURED, "parameter host_list: no host is named")
+        fail(Exit.NOT_CONFIGURED, "parameter host_list: at least one host is required")
     if not _ATTRIBUTE.fullmatch(call.text("name")):
-        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} can't be the name of an attribute")
+        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} is not a valid attribute name")
     for name in ("dampen", "timeout", "interval"):
         _seconds(call, name)
     if not 1 <= call.number("attempts") <= _ATTEMPTS_MAX:
-        fail(Exit.NOT_CONFIGURED, f"parameter attempts: {call.text('attempts')!r} is not from 1 to {_ATTEMPTS_MAX}")
+        fail(Exit.NOT_CONFIGURED, f"parameter attempts: {call.text('attempts')!r} is not between 1 and {_ATTEMPTS_MAX}")
 
 
 def _reached(call: Call) -> list[str]:
@@ -105,14 +105,14 @@ def _reached(call: Call) -> list[str]:
     try:
         answered = icmp.answering([target for _, target in asked], patience, _source(call))
     except PermissionError:
-        fail(Exit.PERMISSION, "this process may send no ICMP: neither ping sockets nor raw ones are permitted")
+        fail(Exit.PERMISSION, "cannot send ICMP: the process may open neither ping sockets nor raw sockets")
     except OSError as error:
-        fail(Exit.GENERIC, f"no ICMP can be sent{' by ' + _source(call) if _source(call) else ''}: {error.strerror}")
+        fail(Exit.GENERIC, f"cannot send ICMP{' from ' + _source(call) if _source(call) else ''}: {error.strerror}")
     reached = {asked[number][0] for number in answered}
     if call.text("debug").lower() not in ("", "false", "0"):
         for host, targets in addresses.items():
             if host not in reached:
-                sys.stderr.write(f"{host} {'does not answer' if targets else 'has no address'}\n")
+                sys.stderr.write(f"{host} {'does not answer' if targets else 'cannot be resolved'}\n")
     return [host for host in addresses if host in reached]
 
 
@@ -122,7 +122,7 @@ def _update(call: Call) -> Exit:
     # Start and reload also set the dampening delay, which the attribute retains.
     how = "--update" if call.meta("name") == "monitor" else "--update-both"
     if wrong := call_tool(_TOOL, "--name", call.text("name"), how, str(score), "--delay", call.text("dampen")):
-        fail(Exit.GENERIC, f"{call.text('name')} = {score} can't be told to the cluster: {wrong}")
+        fail(Exit.GENERIC, f"cannot set node attribute {call.text('name')} to {score}: {wrong}")
     if call.text("failure_score") and score < call.number("failure_score"):
         fail(Exit.GENERIC, f"{call.text('name')} is {score}, less than failure_score ({call.text('failure_score')})")
     return Exit.OK
@@ -151,80 +151,87 @@ AGENT = Agent(
     name="ping",
     version="1.0",
     short="Connectivity of the node",
-    long="Counts at each monitor the hosts that answer to ICMP echo requests, and keeps the count, multiplied, in an\n"
-    "attribute of the node. A location rule on it keeps resources where the network is:\n"
-    "location with-network web rule -inf: not_defined pingd or pingd lte 0\n"
-    "Run it as a clone, so that every node has the attribute. All hosts are asked at the same time.",
+    long="Each monitor pings all hosts in parallel and stores the number of reachable hosts, times the "
+    "multiplier, in\na node attribute. Use a location rule to keep resources on nodes that have "
+    "connectivity:\nlocation with-network web rule -inf: not_defined pingd or pingd lte 0\nRun this "
+    "resource as a clone, so that every node has the attribute.",
     parameters=(
         Parameter(
             "pidfile",
             "State file",
-            "The file that says that the resource runs; there is no process.",
+            "The file that marks the resource as running. The agent has no daemon, so the file holds no pid.",
             unique=True,
         ),
         Parameter(
             "dampen",
             "Dampening interval",
-            "How long the cluster waits for more changes, on any node, before it heeds them all; given to\n"
-            "attrd_updater.",
+            "How long the cluster collects changes of the attribute from all nodes before it acts on "
+            "them.\nThe value is passed to attrd_updater.",
             default="5s",
             reloadable=True,
         ),
-        Parameter("name", "Attribute name", "The node attribute, as rules name it.", default="pingd", unique=True),
-        Parameter("multiplier", "Value of a host", "What each host counts that answers.", kind="integer", default="1"),
+        Parameter("name", "Attribute name", "Name of the node attribute to set.", default="pingd", unique=True),
+        Parameter(
+            "multiplier",
+            "Score per host",
+            "The amount that each reachable host adds to the attribute.",
+            kind="integer",
+            default="1",
+        ),
         Parameter(
             "host_list",
-            "Hosts to ask",
-            "Names and addresses (IPv4, IPv6), with spaces between them. A name counts as answering if one of its\n"
-            "addresses does. Take what is behind the node's own network card, such as the router, and more than one.",
+            "Hosts to ping",
+            "Space-separated host names and IPv4 or IPv6 addresses. A name is reachable if any of its "
+            "addresses replies.\nChoose several hosts on the network that the resources need, such as "
+            "routers.",
             required=True,
         ),
         Parameter(
             "attempts",
             "Number of requests",
-            "How often a host is asked before it counts as gone.",
+            "Number of unanswered echo requests after which a host is considered unreachable.",
             kind="integer",
             default="3",
             reloadable=True,
         ),
         Parameter(
             "timeout",
-            "Time for an answer",
-            "How long the answer to the last request may take; seconds, or with a unit.",
+            "Reply timeout",
+            "How long to wait for a reply to the last request. The default unit is seconds.",
             default="2",
             reloadable=True,
         ),
         Parameter(
             "interval",
             "Time between two requests",
-            "How long after a request without an answer the next one goes out; seconds, or with a unit.",
+            "How long to wait for a reply before sending the next request. The default unit is seconds.",
             default="1",
             reloadable=True,
         ),
         Parameter(
             "options",
-            "Options of ping",
-            "-I ADDRESS or -I INTERFACE (also -S): where the requests leave. Other options of ping(8) or fping(8) are\n"
-            "accepted and have no effect, because neither is used.",
+            "Ping options",
+            "Use -I ADDRESS or -I INTERFACE (or -S) to select the source of the requests. Other ping(8) "
+            "and fping(8)\noptions are ignored, because the agent uses neither program.",
             default="",
         ),
         Parameter(
             "failure_score",
-            "Least value",
-            "The resource fails where the attribute's value is below this. Without it, it never fails for that.",
+            "Minimum score",
+            "The resource fails if the attribute's value is below this number. By default there is no minimum.",
             kind="integer",
         ),
         Parameter(
             "use_fping",
             "Use fping",
-            "Accepted so that configurations move unchanged; the agent sends its requests itself.",
+            "Accepted for compatibility and ignored. The agent sends ICMP requests itself.",
             kind="boolean",
             default="1",
         ),
         Parameter(
             "debug",
-            "Name silent hosts",
-            "true or verbose: tell in the log which hosts did not answer.",
+            "Log unreachable hosts",
+            "Set to true or verbose to log the hosts that do not reply.",
             default="false",
             reloadable=True,
         ),

@@ -15,24 +15,26 @@ def _validate(call: Call) -> None:
 
 
 def _refuse(_call: Call) -> Exit:
-    fail(Exit.UNIMPLEMENTED, "only the cluster connects to a remote node: use 'crm resource start' and 'crm status'")
+    fail(Exit.UNIMPLEMENTED, "only the cluster can connect to a remote node. Use 'crm resource start' and 'crm status'")
 
 
 AGENT = Agent(
     name="remote",
     version="1.0",
     short="Connection to a remote node",
-    long="Makes a machine that runs pacekeeper-remoted a node without a vote, which has the name of this resource.\n"
-    "'crm cluster add --remote NAME' makes the resource, and the certificate that the machine needs.",
+    long="Adds a machine that runs pacekeeper-remoted to the cluster as a non-voting node, named after this "
+    "resource.\n'crm cluster add --remote NAME' creates the resource and the certificate that the "
+    "machine needs.",
     parameters=(
-        Parameter("server", "Address of the machine", "Its host name or address; else the name of the resource."),
-        Parameter("addr", "Address of the machine", "The same as server, and goes before it."),
-        Parameter("port", "TCP port", "Where pacekeeper-remoted listens there.", kind="integer", default="3121"),
+        Parameter("server", "Remote node address", "Host name or IP address. Defaults to the resource name."),
+        Parameter("addr", "Remote node address", "An alias for server. It takes precedence if both are set."),
+        Parameter("port", "TCP port", "The port on which pacekeeper-remoted listens.", kind="integer", default="3121"),
         Parameter(
             "reconnect_interval",
-            "Pause before a lost machine is tried again",
-            "A duration. After a failure the machine is tried again this often. With 0 it is tried at once, and\n"
-            "after a start that has failed on all members not before 'crm resource cleanup'.",
+            "Delay between reconnection attempts",
+            "How long to wait before each attempt to reconnect after a failure. With 0, the cluster "
+            "retries immediately.\nIf that fails on all cluster nodes, it does not retry until you run "
+            "'crm resource cleanup'.",
             default="0",
             reloadable=True,
         ),

@@ -52,7 +52,10 @@ def _state(call: Call) -> Path:
 def _validate(call: Call) -> None:
     for words in _entries(call, "rules"):
         if not set(words) & set(_PREFERENCE):  # without a preference, the kernel accepts duplicate rules
-            fail(Exit.NOT_CONFIGURED, f"parameter rules: {' '.join(words)!r} needs a preference, as 'preference 100'")
+            fail(
+                Exit.NOT_CONFIGURED,
+                f"parameter rules: {' '.join(words)!r} needs a preference, such as 'preference 100'",
+            )
 
 
 def _recorded(call: Call) -> list[list[str]]:
@@ -89,7 +92,7 @@ def _stop(call: Call) -> Exit:
     for family, kind, _, *words in reversed(_recorded(call)):
         said = iproute.ip(family, kind, "delete", *words).stderr
         if any(text in said for text in _REFUSED):
-            fail(Exit.PERMISSION, f"the {kind} {' '.join(words)} can't be removed: {said.strip()}")
+            fail(Exit.PERMISSION, f"cannot remove the {kind} {' '.join(words)}: {said.strip()}")
     _state(call).unlink(missing_ok=True)
     return Exit.OK
 
@@ -103,22 +106,24 @@ def _monitor(call: Call) -> Exit:
 AGENT = Agent(
     name="routing",
     version="1.0",
-    short="Routes and rules that move with a service",
-    long="Adds routes and rules of policy routing, and removes them. A monitor puts back what is gone, and fails\n"
-    "where it can't. In a group it stands behind the addresses. It needs the program ip.",
+    short="Routes and policy routing rules",
+    long="Adds and removes routes and policy routing rules. The monitor restores missing entries, and fails "
+    "if it\ncannot. In a group, list this resource after the virtual IP addresses. It requires the ip "
+    "command.",
     parameters=(
         Parameter(
             "routes",
             "Routes",
-            "As behind 'ip route add', with semicolons between them: 10.1.0.0/16 via 192.0.2.1; blackhole 10.2.0.0/16\n"
-            "A route goes before equal ones, unless it begins with add or append. Then inet6 may stand, for IPv6\n"
-            "where no address tells it.",
+            "Semicolon-separated arguments for 'ip route add', such as: 10.1.0.0/16 via 192.0.2.1; "
+            "blackhole 10.2.0.0/16\nA route is inserted before equivalent routes unless it begins with "
+            "'add' or 'append'. For an IPv6 route\nthat contains no IPv6 address, write 'inet6' before "
+            "the destination.",
         ),
         Parameter(
             "rules",
             "Rules",
-            "As behind 'ip rule add', each with a preference, with semicolons between them:\n"
-            "from 192.0.2.10 table 7 preference 100",
+            "Semicolon-separated arguments for 'ip rule add'. Each rule needs a preference, such "
+            "as:\nfrom 192.0.2.10 table 7 preference 100",
         ),
     ),
     actions=(

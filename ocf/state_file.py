@@ -22,7 +22,7 @@ def write_state(path: Path, text: str) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text, encoding="utf-8")
     except OSError as error:
-        fail(Exit.GENERIC, f"state file {path} can't be written: {error.strerror}")
+        fail(Exit.GENERIC, f"cannot write state file {path}: {error.strerror}")
 
 
 def read_state(path: Path) -> str | None:
@@ -32,7 +32,7 @@ def read_state(path: Path) -> str | None:
     except FileNotFoundError:
         return None
     except OSError as error:
-        fail(Exit.GENERIC, f"state file {path} can't be read: {error.strerror}")
+        fail(Exit.GENERIC, f"cannot read state file {path}: {error.strerror}")
 
 
 def head_of(path: Path) -> str | None:

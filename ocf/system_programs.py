@@ -32,7 +32,7 @@ def run(command: Sequence[str], wrong: str) -> str:
             text = until_its_end(process, b"", _PROGRAM_S)[0].decode(errors="replace")
         except subprocess.TimeoutExpired:
             process.kill()
-            fail(Exit.GENERIC, f"{wrong}: no end within {_PROGRAM_S:g} s")
+            fail(Exit.GENERIC, f"{wrong}: timed out after {_PROGRAM_S:g} s")
     code = process.returncode
     if code:
         fail(Exit.GENERIC, f"{wrong}: {_complaint(text) or f'exit code {code}'}")

@@ -57,14 +57,14 @@ def _script(call: Call) -> str:
     except KeyError as error:
         return f"there is no such user or group: {error}"
     except OSError as error:
-        return f"it can't be run: {error.strerror}"
+        return f"cannot run the script: {error.strerror}"
     with process:
         try:
             said = until_its_end(process, b"", call.number("timeout"), _SAID_BYTES)[0].decode(errors="replace")
         except subprocess.TimeoutExpired:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
-            return f"no end within {call.number('timeout')} s"
+            return f"timed out after {call.number('timeout')} s"
     return f"exit code {process.returncode} {' '.join(said.split())}".strip() if process.returncode else ""
 
 
@@ -99,14 +99,14 @@ def _interface(call: Call) -> str:
             answer = fcntl.ioctl(asking, _SIOCGIFFLAGS, struct.pack("16s24x", call.text("interface").encode()))
         except OSError:
             return "there is no such interface"
-    return "" if struct.unpack_from("H", answer, 16)[0] & _UP_AND_RUNNING == _UP_AND_RUNNING else "it has no link"
+    return "" if struct.unpack_from("H", answer, 16)[0] & _UP_AND_RUNNING == _UP_AND_RUNNING else "the link is down"
 
 
 def _process(call: Call) -> str:
     wanted = shlex.split(call.text("process"))
     count = sum(_is_wanted(call, int(name), wanted) for name in os.listdir("/proc") if name.isdecimal())
     most = call.number("quorum_max") if call.text("quorum_max") else count
-    return "" if call.number("quorum") <= count <= most else f"{count} of them run"
+    return "" if call.number("quorum") <= count <= most else f"matching processes: {count}"
 
 
 def _is_wanted(call: Call, pid: int, wanted: list[str]) -> bool:
@@ -182,7 +182,7 @@ def _remembered(text: str) -> _Memory | None:
 
 def _validate(call: Call) -> None:
     if not _ATTRIBUTE.fullmatch(call.text("name")):
-        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} can't be the name of an attribute")
+        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} is not a valid attribute name")
     if sum(bool(call.text(kind).strip()) for kind in _KINDS) != 1:
         fail(Exit.NOT_CONFIGURED, f"exactly one of the parameters {', '.join(_KINDS)} is expected")
     for name in ("script", "process"):
@@ -194,7 +194,9 @@ def _validate(call: Call) -> None:
         if call.number(name) < 1:
             fail(Exit.NOT_CONFIGURED, f"parameter {name}: {call.text(name)!r} is less than 1")
     if call.text("param_match") not in _MATCHES:
-        fail(Exit.NOT_CONFIGURED, f"parameter param_match: {call.text('param_match')!r} is not exact, partial, initial")
+        fail(
+            Exit.NOT_CONFIGURED, f"parameter param_match: {call.text('param_match')!r} is not exact, partial or initial"
+        )
 
 
 def _start(call: Call) -> Exit:
@@ -223,41 +225,92 @@ def _monitor(call: Call) -> Exit:
 AGENT = Agent(
     name="track",
     version="1.0",
-    short="A check of the node, as an attribute",
-    long="Looks at each monitor at a script, an interface or a process, and keeps 1 (good) or 0 in an attribute of\n"
-    "the node; or at a file, and keeps its number. A location rule on it keeps resources where all is well:\n"
-    "location with-link web rule -inf: not_defined link or link ne 1\n"
-    "Run it as a clone, so that every node has the attribute. The log says why a value has changed.",
+    short="Stores the result of a health check in a node attribute",
+    long="Each monitor checks a script, interface or process and sets a node attribute to 1 (healthy) or 0. "
+    "It can\nalso copy a number from a file to the attribute. Use a location rule to keep resources on "
+    "healthy nodes:\nlocation with-link web rule -inf: not_defined link or link ne 1\nRun this resource "
+    "as a clone, so that every node has the attribute. Each change is logged with its reason.",
     parameters=(
-        Parameter("name", "Attribute name", "The node attribute, as rules name it.", required=True, unique=True),
+        Parameter("name", "Attribute name", "Name of the node attribute to set.", required=True, unique=True),
         Parameter(
             "script",
             "Program to run",
-            "With its arguments, quoted as for a shell, though none runs it. Good is the exit code 0.",
+            "A command and its arguments. Shell quoting applies, but no shell is run. Exit status 0 means healthy.",
         ),
-        Parameter("timeout", "Time for the script", "Seconds; then it is killed and has failed.", "integer", "10"),
-        Parameter("user", "User of the script", f"Without it {_SCRIPT_USER} where there is one, else root."),
-        Parameter("group", "Group of the script", "Without it that of the user."),
-        Parameter("interface", "Network interface", "Good is that it is up and has its link."),
+        Parameter(
+            "timeout",
+            "Script timeout",
+            "Seconds after which the script is killed and the check fails.",
+            "integer",
+            "10",
+        ),
+        Parameter(
+            "user",
+            "Script user",
+            f"The user to run the script as. Defaults to {_SCRIPT_USER} if that user exists, otherwise root.",
+        ),
+        Parameter("group", "Script group", "The group to run the script as. Defaults to the user's primary group."),
+        Parameter(
+            "interface", "Network interface", "The interface to check. It is healthy if it is up and has a carrier."
+        ),
         Parameter(
             "process",
             "Process",
-            "A name as in /proc/PID/comm; or a command with arguments, as in /proc/PID/cmdline.",
+            "The process to check for: a name as in /proc/PID/comm, or a command line as in /proc/PID/cmdline.",
         ),
-        Parameter("full_command", "Match the command", "A single word is a command, no name.", "boolean", "false"),
+        Parameter(
+            "full_command",
+            "Match the command",
+            "Compare a one-word 'process' value with the command line instead of the process name.",
+            "boolean",
+            "false",
+        ),
         Parameter(
             "param_match",
             "How arguments match",
-            "exact; partial: more may follow; initial: and the last may be longer.",
+            "With 'exact', all arguments must match. 'partial' allows additional arguments. 'initial' "
+            "also allows\nthe last configured argument to be a prefix.",
         ),
-        Parameter("quorum", "Fewest processes", "So many have to run.", "integer", "1"),
-        Parameter("quorum_max", "Most processes", "No more than so many may run.", "integer"),
-        Parameter("file", "File with a number", "The attribute is the number that it begins with, else 0."),
-        Parameter("missing", "Number without a file", "What counts while the file is missing.", "integer", "0"),
-        Parameter("multiplier", "Factor", "What the file's number is multiplied by.", "integer", "1"),
-        Parameter("rise", "Looks until good", "So many good looks in a row end a failure.", "integer", "1"),
-        Parameter("fall", "Looks until failed", "So many bad looks in a row are a failure.", "integer", "1"),
-        Parameter("init_fail", "Begin as failed", "Else the first look decides by itself.", "boolean", "false"),
+        Parameter(
+            "quorum",
+            "Minimum process count",
+            "The check fails if fewer matching processes are running.",
+            "integer",
+            "1",
+        ),
+        Parameter(
+            "quorum_max", "Maximum process count", "The check fails if more matching processes are running.", "integer"
+        ),
+        Parameter(
+            "file",
+            "File with a number",
+            "The attribute is set to the number at the start of this file, or to 0 if there is none.",
+        ),
+        Parameter(
+            "missing", "Value for a missing file", "The number to use while the file does not exist.", "integer", "0"
+        ),
+        Parameter("multiplier", "Factor", "The factor by which the number in the file is multiplied.", "integer", "1"),
+        Parameter(
+            "rise",
+            "Success threshold",
+            "Number of consecutive successful checks that set the attribute to 1.",
+            "integer",
+            "1",
+        ),
+        Parameter(
+            "fall",
+            "Failure threshold",
+            "Number of consecutive failed checks that set the attribute to 0.",
+            "integer",
+            "1",
+        ),
+        Parameter(
+            "init_fail",
+            "Start in the failed state",
+            "Start with the attribute at 0. By default, the first check alone determines the initial value.",
+            "boolean",
+            "false",
+        ),
     ),
     actions=(
         Action("start", 30),

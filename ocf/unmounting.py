@@ -179,7 +179,7 @@ class Unmounting:
         ended = patience.run(["umount", "-c", *force, mount.directory], left)
         if ended.code is None:
             self._dead[mount.filesystem] = True
-            return "umount did not end"
+            return "umount timed out"
         return "" if ended.code == 0 else last_line(ended.output)
 
     def _is_dead(self, mount: Mount) -> bool:
@@ -202,7 +202,7 @@ class Unmounting:
         if numbers is None:
             numbers = frozenset() if self._claim.mount.source.startswith("/dev/loop") else self._numbers()
         device = devices.active(numbers, self._claim.mount.fstype)
-        return f"{device} is still in use, though it is mounted nowhere" if device else ""
+        return f"{device} is still in use although it is no longer mounted" if device else ""
 
     def _numbers(self) -> frozenset[devices.Number]:
         return devices.numbers_shown(self._claim.mount) or frozenset()
@@ -245,7 +245,7 @@ class Unmounting:
             self._asked.update(users)
         if chosen:
             names = ", ".join(describe(pid) for pid in chosen)
-            sys.stderr.write(f"{number.name} to what uses {self._claim.directory}: {names}\n")
+            sys.stderr.write(f"sending {number.name} to processes that use {self._claim.directory}: {names}\n")
             signal_all(chosen, number)
 
     def _wait(self, users: list[int]) -> None:

@@ -28,9 +28,14 @@ def _mac(call: Call) -> str:
 
 def _validate(call: Call) -> None:
     if not _MAC.fullmatch(call.text("mac")):
-        fail(Exit.NOT_CONFIGURED, f"parameter mac: {call.text('mac')!r} is not like 00:00:5e:00:01:33")
+        fail(
+            Exit.NOT_CONFIGURED,
+            f"parameter mac: {call.text('mac')!r} is not a unicast MAC address such as 00:00:5e:00:01:33",
+        )
     if not _NAME.fullmatch(call.text("name")):
-        fail(Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} is no interface's name of 1 to 15 letters")
+        fail(
+            Exit.NOT_CONFIGURED, f"parameter name: {call.text('name')!r} is not an interface name of 1 to 15 characters"
+        )
     _named_witnesses(call)
 
 
@@ -109,11 +114,12 @@ def _check(call: Call, below: KernelInterface) -> None:
     if found is Passage.SWALLOWED:
         fail(
             Exit.GENERIC,
-            f"a switch swallows {_mac(call)}: neighbours answer {below.name}, but not that address. "
-            "Allow it there (port security, forged transmits), or do without use_vmac",
+            f"a switch drops frames from {_mac(call)}: neighbours reply only to the MAC address of "
+            f"{below.name}. Allow the address on the switch (port security, forged transmits), or "
+            "disable use_vmac",
         )
     if found is Passage.UNKNOWN:
-        sys.stderr.write(f"no neighbour answers on {below.name}: whether {_mac(call)} gets through is not known\n")
+        sys.stderr.write(f"cannot verify that the network accepts {_mac(call)}: no neighbour replies on {below.name}\n")
 
 
 def _stop(call: Call) -> Exit:
@@ -142,22 +148,33 @@ def _monitor(call: Call) -> Exit:
 AGENT = Agent(
     name="vmac",
     version="1.0",
-    short="A hardware address that moves with a service",
-    long="Makes a macvlan interface with a hardware address of its own. Addresses that stand behind it in a group,\n"
-    "with its name as their nic, keep their hardware address when they move: for neighbours that heed no\n"
-    "gratuitous ARP. A start asks neighbours from that address, and fails where a switch swallows it. While it\n"
-    "runs, the interface below answers ARP only for its own addresses. It needs the program ip.",
+    short="Virtual MAC address",
+    long="Creates a macvlan interface with a fixed MAC address, for networks where hosts ignore gratuitous "
+    "ARP.\nVirtual IPs on this interface keep their MAC address after a failover. List them after this "
+    "resource in a\ngroup, with nic set to the interface's name. The start probes neighbouring hosts "
+    "from the MAC address and\nfails if a switch drops the frames. While the resource runs, the parent "
+    "interface answers ARP only for its\nown addresses. The agent requires the ip command.",
     parameters=(
-        Parameter("nic", "Interface below", "The interface that reaches the network.", required=True),
-        Parameter("name", "Name", "Of the interface that is made.", required=True, unique=True),
+        Parameter("nic", "Parent interface", "The interface on which to create the macvlan interface.", required=True),
+        Parameter("name", "Name", "Name of the macvlan interface to create.", required=True, unique=True),
         Parameter(
-            "mac", "Hardware address", "VRRP's are 00:00:5e:00:01:ID, for IPv6 00:00:5e:00:02:ID.", required=True
+            "mac",
+            "MAC address",
+            "The virtual MAC address. VRRP uses 00:00:5e:00:01:ID for IPv4 and 00:00:5e:00:02:ID for IPv6.",
+            required=True,
         ),
-        Parameter("check", "Ask neighbours", "Whether a start tries the address on the network.", "boolean", "true"),
+        Parameter(
+            "check",
+            "Test the MAC address",
+            "Whether a start checks that the network accepts the MAC address.",
+            "boolean",
+            "true",
+        ),
         Parameter(
             "witnesses",
-            "Neighbours to ask",
-            "Addresses on the link, best behind the switch. Without it: routers, and those that the node has heard of.",
+            "Hosts to probe",
+            "Space-separated IP addresses on the same link, preferably beyond the switch, for testing "
+            "the MAC address.\nDefaults to the gateways and the hosts in the neighbour cache.",
         ),
     ),
     actions=(

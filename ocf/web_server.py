@@ -112,10 +112,10 @@ def start(call: Call, server: Server, check: Callable[[RunningServer], None]) ->
         plan.pidfile.parent.mkdir(parents=True, exist_ok=True)
         # Remove a stale pid file. Apache refuses to start if any process has reused the pid.
         plan.pidfile.unlink(missing_ok=True)
-        run(plan.command, "it does not start")
+        run(plan.command, "cannot start the web server")
         while (found := _look(plan.pidfile, os.path.realpath(server.program))) is None:
             if time.monotonic() > deadline:
-                fail(Exit.GENERIC, f"{server.program} was started, but {plan.pidfile} names no process of it")
+                fail(Exit.GENERIC, f"{server.program} was started but did not write its pid to {plan.pidfile}")
             time.sleep(_ASK_AGAIN_S)
     found = _note(call, server, found)
     while True:
@@ -125,7 +125,7 @@ def start(call: Call, server: Server, check: Callable[[RunningServer], None]) ->
             return Exit.OK
         except AgentError as error:
             if not processes.lives(found.main):
-                fail(Exit.GENERIC, f"{server.program} has ended again; its error log should say why")
+                fail(Exit.GENERIC, f"{server.program} exited during startup. See its error log")
             if time.monotonic() > deadline or error.code != Exit.GENERIC:
                 raise
         time.sleep(_ASK_AGAIN_S)
@@ -138,7 +138,7 @@ def stop(call: Call, server: Server) -> Exit:
         _note(call, server, found)
         steps = [(server.graceful, call.limit_s / 2), (SIGTERM, call.limit_s / 4), (SIGKILL, call.limit_s / 8)]
         if processes.end([found.main], steps):
-            fail(Exit.GENERIC, f"process {found.main.pid} did not end, not even killed")
+            fail(Exit.GENERIC, f"process {found.main.pid} is still running after SIGKILL")
         if processes.pid_in(found.pidfile) == found.main.pid:
             found.pidfile.unlink(missing_ok=True)
     _end_rest(call, server)
@@ -153,7 +153,7 @@ def monitor(call: Call, server: Server, check: Callable[[RunningServer], None]) 
     if found is None:
         noted = _noted(call, server)
         if noted is not None and not call.is_probe:
-            fail(Exit.NOT_RUNNING, f"process {noted.main.pid} has ended")
+            fail(Exit.NOT_RUNNING, f"process {noted.main.pid} has exited")
         return Exit.NOT_RUNNING
     if not found.base:
         found = _note(call, server, found)
@@ -174,7 +174,7 @@ def _follow_rotation(call: Call, server: Server, found: RunningServer) -> None:
         try:
             server.plan()
         except AgentError as error:  # Apache would also reload the invalid configuration, and exit
-            sys.stderr.write(f"its logs were rotated and are not opened anew: {error.reason}\n")
+            sys.stderr.write(f"cannot reopen the web server's rotated log files: {error.reason}\n")
             return
         processes.send(found.main, signal.SIGUSR1)
         deadline = time.monotonic() + call.limit_s / 4
@@ -238,7 +238,7 @@ def _end_rest(call: Call, server: Server) -> None:
         return
     rest = processes.session_of(noted.main, lambda pid: processes.program_of(pid) == noted.program)
     if left := processes.end(rest, [(SIGTERM, call.limit_s / 16), (SIGKILL, call.limit_s / 16)]):
-        fail(Exit.GENERIC, f"process {left[0].pid} did not end, not even killed")
+        fail(Exit.GENERIC, f"process {left[0].pid} is still running after SIGKILL")
 
 
 def _state(call: Call, server: Server) -> Path:
