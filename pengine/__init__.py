@@ -1,18 +1,19 @@
-"""The policy engine: from a cluster's document computes where everything runs and how to get there.
+"""The scheduler: computes from the CIB where each resource should run and which actions are needed.
 
-`scheduler.schedule` is a decision, stage by stage, and each stage has a room. Lower rooms know nothing of higher ones:
+`pengine.scheduler.schedule` runs the stages in order. Each subpackage imports only from those listed before it:
 
-    document     what the CIB says, as typed values; nothing above it sees XML
-    run          the working data of one decision: nodes, resources, actions
-    status       which nodes are up, what runs where, what failed
-    placement    constraints and scores; the node and role of everything
-    transition   actions, what waits for what, and the graph
-    explain      why a decision is as it is
-    simulation   what a transition would do
-    resting      what need not be decided anew; only saves time
+- `pengine.document`: the CIB as typed values. Later stages never see XML.
+- `pengine.run`: the nodes, resources and actions of one scheduler run.
+- `pengine.status`: the current state of nodes and resources, including failures.
+- `pengine.placement`: constraints and scores, which determine each resource's node and role.
+- `pengine.transition`: actions, their ordering, and the transition graph.
+- `pengine.explain`: the reasons for placements and actions.
+- `pengine.simulation`: simulated execution of a transition.
+- `pengine.resting`: optimisations that skip resources that are already in the desired state.
+- `pengine.causes`: root cause analysis for incidents.
 
-`unpack` makes a `document.state.ClusterState` of a document, `graph` is the result, `worker` the process that the
-controller keeps warm, and `wire` what it is told and answers.
+`pengine.unpack` parses the input, and `pengine.graph` defines the output. The controller runs `pengine.worker` in a
+long-lived process and exchanges the messages of `pengine.wire` with it.
 
-Semantics and vocabulary are Pacemaker's, so that its manual holds here too.
+Semantics and terminology follow Pacemaker, so its manual applies.
 """

@@ -1,6 +1,6 @@
-"""The worker process: frames of `pengine.wire` on standard input, answers on standard output, until the end of input.
+"""The scheduler's worker process, which reads `pengine.wire` requests from stdin and writes replies to stdout.
 
-It holds nothing that matters: whoever started it may kill it at any moment and start another.
+It has no persistent state, so its parent may kill and restart it at any time.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pengine.worker import Worker
 
 
 def main() -> int:
-    """Serve until the other side closes; return the exit status."""
+    """Serve requests until standard input is closed, and return the exit status."""
     if sys.argv[1:] == ["--version"]:
         sys.stdout.write(f"Pacekeeper {VERSION}\npolicy engine: plain Python\n")
         return exit_codes.OK

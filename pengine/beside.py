@@ -1,8 +1,8 @@
-"""What of a graph may begin beside operations that are in flight.
+"""Reduce a transition graph to the actions that may start while earlier operations are still in flight.
 
-A decision goes by the results that are known. Of a resource with an operation in flight the next one is not: nothing is
-done for it, nor for what is tied to it, its component (`pengine.resting.components`). For other components the decision
-is the same before and after that result. What concerns more than components waits.
+The result of an operation in flight is unknown, so all actions for its resource and for the rest of its component
+(`pengine.resting.components`) are withheld. The result cannot change the plan for other components. If anything couples
+the components, such as a placement strategy, all actions are withheld.
 """
 
 from __future__ import annotations
@@ -20,18 +20,18 @@ _OF_NODES = ("stonith", "do_shutdown")
 
 
 def beside(graph: Graph, cluster: Cluster, components: Components, busy: Collection[Busy]) -> Graph:
-    """Return what may begin now; that is everything where nothing is in flight."""
+    """Return the graph without the actions that depend on the operations in `busy`."""
     if not busy:
         return graph
     held: set[str] = set()
     for one in busy:
         component = _component_of(one.resource, cluster, components)
-        shares_room = cluster.options.placement_strategy != "default"  # what is in flight may be making some
+        shares_room = cluster.options.placement_strategy != "default"  # an operation may be freeing capacity
         if component is None or components.ambiguous or shares_room or not may_rest(cluster):
             return msgspec.structs.replace(graph, synapses=())
         held.add(component.name)
     nodes = {one.node for one in busy}
-    # With its connection, or what it runs in, a remote node is in flight itself.
+    # A remote or guest node is busy while an operation of its connection or launcher is in flight.
     remotes = {node.name for node in cluster.nodes if node.is_remote_kind}
     resources = {one.resource for one in busy}
     launching = {node.name for node in cluster.nodes if _launcher_of(node) in resources}
@@ -52,7 +52,7 @@ def beside(graph: Graph, cluster: Cluster, components: Components, busy: Collect
 
 
 def _component_of(name: str, cluster: Cluster, components: Components) -> Component | None:
-    """What the policy engine makes for a bundle or a guest belongs to that of which it is made."""
+    """Return a resource's component. An implicit resource belongs to the component of its bundle or launcher."""
     found = components.of(name)
     resource = cluster.by_id.get(name)
     if found is not None or resource is None or resource.removed:
@@ -79,7 +79,7 @@ def _waits(
 
 
 def _without(synapses: tuple[Synapse, ...], waiting: list[int]) -> tuple[Synapse, ...]:
-    """Leave out some actions and all that comes after them; nothing remains where that is pseudo-actions only."""
+    """Remove the given actions and all their successors. Return nothing if only pseudo-actions would remain."""
     after: dict[int, list[int]] = {}
     for synapse in synapses:
         for needed in synapse.inputs:

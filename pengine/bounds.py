@@ -1,6 +1,6 @@
-"""What a document may ask for at most, so that every decision ends, in bounded time and memory.
+"""Limits on the configuration that bound the time and memory of a scheduler run.
 
-Pacemaker has no such bounds: it would work on such a document for hours, or until its memory is used up.
+Pacemaker has no such limits. It would work on an excessive configuration for hours, or until it ran out of memory.
 """
 
 from __future__ import annotations
@@ -9,18 +9,18 @@ from cib.errors import CibError
 from ipc import exit_codes
 
 INSTANCES_MAX = 1000
-"""Instances of one clone (or as many as there are nodes), and replicas of one bundle."""
+"""The maximum number of clone instances or bundle replicas. A clone may always have one instance per node."""
 
 PREFERENCE_STEPS_MAX = 1_000_000
-"""How often, in one decision, what a resource would like is passed on along colocations.
+"""The maximum number of steps in which one scheduler run propagates node preferences along colocations.
 
-Each way through colocations that form loops is gone once, so that 12 resources of which each is colocated with every
-other would be more than a hundred million.
+Every path through a colocation loop is followed. Twelve resources that are all colocated with each other would need
+more than a hundred million steps.
 """
 
 
 class BeyondBoundsError(CibError):
-    """A decision would need more time or memory than any cluster of use does; `subject` says what asks for it."""
+    """The configuration exceeds a scheduler limit. `subject` names the offending object."""
 
     rc = exit_codes.CONFIG
 
@@ -32,14 +32,14 @@ class BeyondBoundsError(CibError):
 
 
 def check_instances(subject: str, name: str, number: int, nodes: int = 0) -> None:
-    """Raise BeyondBoundsError where a clone or bundle is to have more instances than anybody can run."""
+    """Raise `BeyondBoundsError` if a clone or bundle has too many instances."""
     most = max(INSTANCES_MAX, nodes)
     if number > most:
         raise BeyondBoundsError(subject, f"{name} has the value {number}", f"at most {most}")
 
 
 def check_preference_steps(steps: int, resource: str) -> None:
-    """Raise BeyondBoundsError where colocations hang together in too many ways."""
+    """Raise `BeyondBoundsError` if propagating colocation preferences has taken too many steps."""
     if steps > PREFERENCE_STEPS_MAX:
         found = f"its colocations form loops that can be gone along in more than {PREFERENCE_STEPS_MAX} ways"
         raise BeyondBoundsError(f"resource '{resource}'", found, "colocations with fewer loops")

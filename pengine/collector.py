@@ -1,7 +1,7 @@
-"""Keeps Python's cyclic collector out of a decision.
+"""Suspend Python's cyclic garbage collector during a scheduler run.
 
-A run makes hundreds of thousands of objects, all of which live until its end. The collector looks through them again
-and again and finds nothing; it took more than half of the time of large runs and made it grow faster than the cluster.
+A run creates hundreds of thousands of objects that all live until it ends. Scanning them frees nothing, takes more than
+half of the time of a large run, and makes that time grow faster than the cluster.
 """
 
 from __future__ import annotations
@@ -10,15 +10,15 @@ import gc
 
 
 def paused_collector() -> _Pause:
-    """Let nothing be collected meanwhile; afterwards what is new is collected once, if the collector was on before.
+    """Return a context manager that disables garbage collection, then restores it and collects the new objects.
 
-    What must not be late (an answer) is sent off before the end of the block.
+    Do urgent work, such as sending the reply, before leaving the block.
     """
     return _Pause()
 
 
 class _Pause:
-    """By hand: contextlib is slow to import."""
+    """The context manager that pauses garbage collection. It avoids contextlib, which is slow to import."""
 
     __slots__ = ("_enabled",)
 

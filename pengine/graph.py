@@ -1,8 +1,7 @@
-"""The transition graph: what is to be done, and what must be done before it.
+"""The transition graph: the actions to execute and the dependencies between them.
 
-Plain values that travel from the worker to the controller (`pengine.wire`) and that can be written as
-Pacemaker's XML (`pengine.transition.graph_xml`). A synapse's action may start when every action whose id is in its
-`inputs` has been confirmed.
+The worker sends these values to the controller (`pengine.wire`). They can also be written in Pacemaker's XML format
+(`pengine.transition.graph_xml`). A synapse's action may start once all actions in its `inputs` are confirmed.
 """
 
 from __future__ import annotations
@@ -12,33 +11,35 @@ from typing import NamedTuple
 import msgspec
 
 RSC_OP = "rsc_op"
-"""Kind: an operation of a resource, done by the executor of `node_name` (or through `router_node`)."""
+"""The action kind for a resource operation, which runs on `node_name`, possibly through `router_node`."""
 PSEUDO_EVENT = "pseudo_event"
-"""Kind: nothing to do; a point that other actions wait for."""
+"""The action kind for a synchronisation point, which executes nothing."""
 CRM_EVENT = "crm_event"
-"""Kind: the controller's own work: fencing (`stonith`), `do_shutdown`, `clear_failcount`, `lrm_delete`."""
+"""The action kind for tasks of the controller: `stonith`, `do_shutdown`, `clear_failcount` and `lrm_delete`."""
 
 ANNOUNCED = "CRM_meta_migrate_announced"
-"""Attribute of a `migrate_to` of which the history of its target tells (`pengine.transition.announcements`)."""
+"""Marks a `migrate_to` that is first recorded in the target's history. See `pengine.transition.announcements`."""
 MAY_ARRIVE_FROM = "CRM_meta_may_arrive_from"
-"""Attribute of a stop or a probe after which the resource may still come from this node, which is out of reach. Its
-result is recorded with a `migrate_source` and no `migrate_target`."""
+"""On a stop or probe, names an unreachable node from which the resource may still arrive by live migration.
+
+The result is recorded with a `migrate_source` but no `migrate_target`.
+"""
 BUNDLE_PART = "CRM_meta_bundle"
-"""Attribute of the operations of a bundle's containers, addresses and connections, as they are run: its id."""
+"""The attribute that gives the bundle id in operations of a bundle's containers, addresses and connections."""
 BUNDLE_HOST = "CRM_meta_bundle_host"
-"""Attribute of those of its connections: the node of the container."""
+"""The attribute that gives the container's host in operations of a bundle's connections."""
 
 
 class Busy(NamedTuple):
-    """An operation that an earlier graph has begun, or may still begin: what is tied to it has to wait."""
+    """An operation that an earlier transition has started or may still start. Related resources must wait for it."""
 
     resource: str
     node: str
-    """A migration concerns two nodes, and is told for each."""
+    """The node of the operation. A live migration has one entry for each of its two nodes."""
 
 
 class ResourceRef(msgspec.Struct, array_like=True):
-    """Which resource an action is about: what a `primitive` child of the action says."""
+    """The resource of an action, corresponding to the action's `primitive` child in the XML graph."""
 
     id: str
     standard: str
@@ -49,7 +50,7 @@ class ResourceRef(msgspec.Struct, array_like=True):
 
 
 class Action(msgspec.Struct, array_like=True):
-    """One action. `attributes` are exactly those of Pacemaker's graph (CRM_meta_*, parameters)."""
+    """An action in the graph. `attributes` holds the parameters and CRM_meta_* values, as in Pacemaker."""
 
     id: int
     kind: str
@@ -64,13 +65,13 @@ class Action(msgspec.Struct, array_like=True):
     resource: ResourceRef | None = None
     attributes: dict[str, str] | None = None
     parameters: list[tuple[str, str]] = []
-    """Parameters whose names are not XML names (they begin with a digit)."""
+    """Parameters whose names are not valid XML names, for example because they begin with a digit."""
     downed: list[str] | None = None
     """Ids of the nodes that are down once this action has succeeded."""
     maintenance: list[tuple[str, str]] | None = None
-    """For `maintenance_nodes`: (node id, "0" or "1")."""
+    """For a `maintenance_nodes` action, each node's id and its new maintenance state ("0" or "1")."""
     reason: str = ""
-    """Why a node is fenced, for people; Pacemaker's XML has no place for it."""
+    """The human-readable reason for a fencing action. It is not part of the XML graph."""
     migration_sources: tuple[str, ...] = ()
     """For a stop or a probe: the remote and guest nodes that may be live-migrating the resource to this node.
 
@@ -79,7 +80,7 @@ class Action(msgspec.Struct, array_like=True):
 
 
 class Synapse(msgspec.Struct, array_like=True):
-    """Actions (always one) and the ids of those that must be confirmed before."""
+    """An action and the ids of the actions that must be confirmed first. `actions` always has one element."""
 
     id: int
     priority: int
@@ -88,7 +89,7 @@ class Synapse(msgspec.Struct, array_like=True):
 
 
 class Graph(msgspec.Struct, array_like=True):
-    """A whole transition."""
+    """A transition: its synapses and the settings for executing them."""
 
     transition_id: int
     cluster_delay_ms: int
@@ -100,7 +101,7 @@ class Graph(msgspec.Struct, array_like=True):
     recheck_at: int | None
     synapses: tuple[Synapse, ...]
     cluster_delay: str = "60s"
-    """As configured; what the XML form shows."""
+    """The unparsed value of the cluster-delay option, for the XML graph."""
     stonith_timeout: str = "60s"
     outside: tuple[Action, ...] = ()
-    """What synapses wait for and nobody will do, so that they never start; the XML form names these too."""
+    """Inputs that are not in the graph, so that their synapses never start. They are needed for the XML graph."""

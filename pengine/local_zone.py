@@ -1,4 +1,4 @@
-"""The time zone in which dates without an offset are meant: that of this machine."""
+"""The machine's local time zone, which applies to dates without a UTC offset."""
 
 from __future__ import annotations
 
@@ -11,20 +11,20 @@ _SYSTEM_ZONE = "/etc/localtime"
 
 
 def local_zone(name: str | None) -> tzinfo:
-    """Return the zone called `name` (the environment's TZ), or that of the system.
+    """Return the time zone for a value of TZ, or the system's zone if `name` is empty.
 
-    A name that is not known is not an error: then the present offset from UTC is taken, as for every date.
+    For an unknown name, the current UTC offset is used for all dates.
     """
     return _LocalZone(name)
 
 
 def zone_here() -> tzinfo:
-    """The zone of this process, as the C library has it: in it people and logs of this machine mean their times."""
+    """Return the process's time zone, from TZ or /etc/localtime."""
     return local_zone(os.environ.get("TZ"))
 
 
 class _LocalZone(tzinfo):
-    """Looked up with the first date that needs it: most documents have none, and zoneinfo is slow to import."""
+    """A time zone that is loaded on first use, because most CIBs contain no dates and zoneinfo is slow to import."""
 
     def __init__(self, name: str | None) -> None:
         self._name = name
@@ -45,7 +45,7 @@ class _LocalZone(tzinfo):
         return self._found().tzname(moment)
 
     def fromutc(self, moment: datetime, /) -> datetime:
-        # Each zone converts only what is its own.
+        # fromutc requires the datetime's tzinfo to be the converting zone itself.
         return self._found().fromutc(moment.replace(tzinfo=self._found())).replace(tzinfo=self)
 
 

@@ -1,7 +1,7 @@
 """A stable merge sort for comparisons that are not always transitive.
 
-Some orders that the rules define are circular for odd inputs; what comes out then depends on the algorithm, and the
-results must agree with those of a program that uses this one.
+Some of the scheduler's comparisons are cyclic for unusual inputs. The result then depends on the sorting algorithm, so
+this module uses the same algorithm as Pacemaker.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ _Item = TypeVar("_Item")
 
 
 def merge_sort(items: Sequence[_Item], compare: Callable[[_Item, _Item], int]) -> list[_Item]:
-    """Return the items in order; of two that compare as equal the earlier one stays first."""
+    """Return the items sorted by `compare`. Equal items keep their original order."""
     if len(items) < 2:
         return list(items)
     middle = len(items) // 2

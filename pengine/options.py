@@ -1,4 +1,4 @@
-"""The cluster options that the policy engine obeys.
+"""The cluster options that the scheduler uses.
 
 Source: Pacemaker Explained, "Cluster options".
 """
@@ -13,17 +13,17 @@ from cib.catalogue.in_force import OptionsInForce
 
 
 class Options(msgspec.Struct):
-    """Cluster options as they hold; durations say their unit."""
+    """The effective cluster options. The name of a numeric duration ends with its unit."""
 
     no_quorum_policy: str
     symmetric: bool
     fencing_enabled: bool
     startup_fencing: bool
-    """Never without fencing."""
+    """Whether nodes that have never been seen are fenced. Always false if fencing is disabled."""
     fencing_action: str
-    """reboot or off."""
+    """Either "reboot" or "off"."""
     fencing_timeout: str
-    """As configured; so is `cluster_delay`."""
+    """The duration as an unparsed string, like `cluster_delay`."""
     concurrent_fencing: bool
     have_watchdog: bool
     fence_remote_without_quorum: bool
@@ -51,7 +51,7 @@ class Options(msgspec.Struct):
 
 
 def options_of(values: Mapping[str, str]) -> Options:
-    """Return what holds where these values are set."""
+    """Return the effective options for the configured values, with defaults applied."""
     options = OptionsInForce(values)
     fencing = options.flag("fencing-enabled")
     return Options(

@@ -1,11 +1,11 @@
-"""The stages of a run, in order: from what the document says to a transition graph.
+"""Run the scheduler's stages in order, from the parsed CIB to a transition graph.
 
-The rules (docs/design/scheduler.md):
+The design rules are explained in docs/design/scheduler.md:
 
-- A decision follows from the document and the time alone. No run changes the state that was read.
-- Scores and graph are Pacemaker's, except where those endanger data or interrupt a service needlessly.
-- Every change of a score goes through the ledger, so that each decision can be explained.
-- A stage writes its own values of a resource, and reads those of the stages before it.
+- The result depends only on the CIB and the time. A run never modifies its input.
+- Scores and graphs match Pacemaker's, unless those would endanger data or needlessly interrupt a service.
+- Every score change is recorded in the ledger, so that each placement can be explained.
+- Each stage writes only its own fields of a resource, and reads those of earlier stages.
 """
 
 from __future__ import annotations
@@ -58,11 +58,11 @@ from pengine.vocabulary import (
 )
 
 _RECURSION_MAX = 200_000
-"""Orderings and colocations spread along chains of resources, each step of which is a call."""
+"""The recursion limit. Orderings and colocations propagate recursively along chains of resources."""
 
 
 class Placement(msgspec.Struct):
-    """Where a primitive is and where it shall be."""
+    """The current and the assigned node and role of a primitive."""
 
     resource: str
     current: tuple[str, ...]
@@ -72,12 +72,11 @@ class Placement(msgspec.Struct):
 
 
 class Outcome(msgspec.Struct):
-    """What a run decided.
+    """The result of a scheduler run.
 
-    `placements` by resource id; `scores` as people ask to see them (one line each); `graph` what must be done;
-    `notes` what people should be told, `plans` only until the graph is carried out; `ledger` why; `cluster` the working
-    data, for those who render a status. Placements and scores are put together when somebody asks for them, which the
-    controller never does.
+    `notes` are warnings for the administrator. `plans` are notices that apply only until `graph` has been executed.
+    `ledger` records the reason for each score. `cluster` is the working data, for rendering a status. `placements` and
+    `scores` are computed on demand, because the controller does not need them.
     """
 
     graph: Graph
@@ -88,12 +87,12 @@ class Outcome(msgspec.Struct):
 
     @property
     def scores(self) -> list[str]:
-        """The assignment scores."""
+        """The assignment scores, as one line of text each."""
         return score_lines(self.cluster)
 
     @property
     def placements(self) -> dict[str, Placement]:
-        """Where each primitive is and shall be."""
+        """The current and assigned placement of each primitive, by resource id."""
         found: dict[str, Placement] = {}
         for resource in self.cluster.resources:
             _add_placements(resource, found)
@@ -101,16 +100,16 @@ class Outcome(msgspec.Struct):
 
 
 def schedule(state: ClusterState, now: int, *, sanitized: bool = False, complete: bool = False) -> Outcome:
-    """Decide what runs where and what must be done.
+    """Compute the placement of all resources and the transition graph, without modifying `state`.
 
-    `now` is in seconds since the epoch. With `sanitized` differences in secret parameters alone do not count
-    (for documents that were published with secrets masked); for `complete` see `decide`. The state is not changed.
+    `now` is in seconds since the epoch. With `sanitized`, changes that affect only secret parameters are ignored, for
+    CIBs whose secrets were masked. For `complete`, see `decide`.
     """
     return finish(read_cluster(state, now, sanitized=sanitized), complete=complete)
 
 
 def finish(cluster: Cluster, *, complete: bool = False) -> Outcome:
-    """Decide about a cluster that was read; see `schedule`."""
+    """Complete a scheduler run on the result of `read_cluster`. See `schedule`."""
     decide(cluster, complete=complete)
     graph = build_graph(cluster)
     unmet, doubled = unmet_reasons(cluster), doubled_plans(cluster)
@@ -119,9 +118,9 @@ def finish(cluster: Cluster, *, complete: bool = False) -> Outcome:
 
 
 def decide(cluster: Cluster, *, complete: bool = False) -> None:
-    """Choose nodes and roles, create the actions that follow, and settle their order.
+    """Assign nodes and roles, create the necessary actions, and order them.
 
-    With `complete` also what is at rest gets its actions, all of them optional, for those who want to see them.
+    With `complete`, optional actions are also created for resources that are already in the desired state.
     """
     sys.setrecursionlimit(max(sys.getrecursionlimit(), _RECURSION_MAX))
     index_history_names(cluster)
@@ -130,7 +129,7 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
     apply_node_criteria(cluster)
     choose_surplus_instances(cluster)
     add_internal_colocations(cluster)
-    # Most orderings are those that resources have by their nature; where some may rest, they are made for the others.
+    # Most orderings are implicit ones. If resources can be skipped as settled, create these later for the rest only.
     later = not complete and may_rest(cluster)
     requests = len(cluster.ordering_requests)
     if later:
@@ -181,12 +180,12 @@ def _unpack_constraints(cluster: Cluster) -> None:
 
 
 def score_lines(cluster: Cluster) -> list[str]:
-    """Return the assignment scores in the order in which they came about, as text."""
+    """Return the assignment scores as lines of text, in the order in which they were computed."""
     return [score_text(*line) for line in lines_of(cluster.score_rows, cluster.nodes)]
 
 
 def score_text(function: str, resource: str, node: str | None, score: int) -> str:
-    """Return a score as people ask to see it; `function` is `promotion` for one that decides about a role."""
+    """Format an allocation or promotion score as `crm_simulate --show-scores` prints it."""
     if function == PROMOTION:
         where = f"on {node}" if node is not None else "(inactive)"
         return f"{resource} promotion score {where}: {format_score(score)}"

@@ -1,20 +1,19 @@
-"""Decides about one document again and again, as it changes, and goes only into what may have changed.
+"""Schedule successive versions of a CIB incrementally, skipping the resources that a change cannot affect.
 
-After each run it is remembered which components (see `components`) are at rest: nothing has to be done for them, and
-they say nothing that has to be told. The next run leaves them out, unless something about them is another than it was:
-their configuration, their history, their failures, their promotion scores, or any node. What one component rests on is
+After each run, the settled components are cached (see `pengine.resting.components`). A component is settled if it needs
+no actions and produces no notices. The next run skips it unless one of its inputs has changed:
 
-| what | compared |
-|---|---|
-| its resources, constraints and histories | by identity: `ClusterState.apply` keeps what did not change |
-| options, defaults, tags, tickets, nodes, quorum | likewise; a difference lets nothing be left out |
-| the state of all nodes, as the run itself finds it | the same |
-| how many resources each node has by then | only where it mattered; then what the others take must be as before |
-| the room that is left on its nodes by then | under a placement strategy, in each run: see `claims` |
-| the time, attributes of nodes | by nothing: what depends on them is never remembered |
+- Its resources, constraints and histories are compared by identity, which `ClusterState.apply` preserves. Its fail
+  counts and promotion scores are compared by value.
+- A change of options, defaults, tags, tickets, configured nodes or quorum forces a full run.
+- Node states are compared as the run computes them. If nodes have only become unavailable, unaffected components are
+  still skipped.
+- If node load decided its placement, all other resources must be placed as before.
+- With a placement strategy, each run checks that its nodes still have capacity (see `pengine.resting.claims`).
+- A component that depends on the time or on other node attributes is never cached.
 
-Whatever does not fit into this is decided about as a whole. The result is always that of a whole run, which a property
-test demands of random documents and changes.
+Any other change forces a full run. Property tests with random CIBs and changes check that the result always equals that
+of a full run.
 """
 
 from __future__ import annotations
@@ -36,14 +35,17 @@ from pengine.scheduler import Outcome, finish
 from pengine.status.cluster import read_cluster
 
 _TRIES = 4
-"""What has lost its room is woken, and may take that of others in turn: after so many runs all is decided about."""
+"""The maximum number of partial runs before a full run.
+
+A component that loses its capacity is rescheduled, and may displace others in turn.
+"""
 
 
 class SuccessiveDecisions:
-    """Decides about the states of one document, one after the other.
+    """Schedules successive states of one CIB, skipping the components that need no actions.
 
-    Invariant: all of `_resting` rested in the last decision, in which the nodes were as `_nodes` says and everything
-    else took the places in `_taken`.
+    Invariant: every component in `_resting` was settled in the last run. `_nodes` holds that run's node states, and
+    `_taken` holds the placement of all other resources.
     """
 
     def __init__(self) -> None:
@@ -55,25 +57,25 @@ class SuccessiveDecisions:
 
     @property
     def resting(self) -> int:
-        """How many components the next decision may leave out."""
+        """The number of components that the next run may skip."""
         return len(self._resting)
 
     @property
     def components(self) -> Components:
-        """Those of the last state that was decided about."""
+        """The resource components of the most recently scheduled state."""
         assert self._components is not None
         return self._components
 
     def branch(self) -> SuccessiveDecisions:
-        """Return one that goes on from the last decision by itself, to try out what this one is not to remember."""
+        """Return an independent copy, for trying out changes without affecting this scheduler's cache."""
         other = copy(self)
-        other._resting = dict(self._resting)  # noqa: SLF001 - all else is replaced, never changed
+        other._resting = dict(self._resting)  # noqa: SLF001 - the other fields are never mutated in place
         return other
 
     def decide(self, state: ClusterState, now: int) -> Outcome:
-        """Return what `scheduler.schedule` would; placements, scores and ledger are those of what was not left out."""
+        """Return the same transition as a full scheduler run. Placements, scores and ledger omit skipped resources."""
         last, before = self._last, self._components
-        self._last = None  # should this fail, the next decision begins anew
+        self._last = None  # if this run fails, the next one is a full run
         components = before
         if last is None or before is None or not same_configuration(last, state):
             components = Components(state)
@@ -99,7 +101,7 @@ class SuccessiveDecisions:
     def _decide_part(
         self, state: ClusterState, now: int, components: Components, awake: set[str], tries: int = _TRIES
     ) -> Outcome | None:
-        """Decide about some components; None where the others can't be left out after all."""
+        """Schedule only the components in `awake`. Return None if a full run turns out to be necessary."""
         resting = {name: rest for name, rest in self._resting.items() if name not in awake}
         if not resting:
             return None
@@ -108,14 +110,14 @@ class SuccessiveDecisions:
         if nodes != self._nodes:
             gone = gone_nodes(self._nodes, nodes)
             if gone is None or not any(node.answers() for node in nodes):
-                return None  # with nobody left to answer, instances stop in another order
+                return None  # with no reachable node, instances stop in a different order
             fencing = cluster.options.fencing_enabled
             later = {name: rest.without(gone, fencing=fencing) for name, rest in resting.items()}
-            # Nothing has changed about what rested until now: the look at its parameters need not be repeated.
+            # These resources were settled and are unchanged, so their parameter digests need no new check.
             confirmed = {name for rest in resting.values() for name in rest.component.primitives}
             resting = {name: rest for name, rest in later.items() if rest is not None}
             cluster = self._read_part(state, now, components, resting, confirmed)
-            # What was there, which is read now, may be a reason to fence them.
+            # The histories that were just read may be a reason to fence the unavailable nodes.
             nodes = node_facts(cluster)
             still_gone = gone_nodes(self._nodes, nodes)
             if not resting or still_gone is None or [one.name for one in still_gone] != [one.name for one in gone]:
@@ -124,14 +126,14 @@ class SuccessiveDecisions:
         cluster.left_out = LeftOut(left_out, components.positions)
         outcome = finish(cluster)
         if any(node.online and not before.online for node, before in zip(cluster.nodes, nodes, strict=False)):
-            return None  # a remote node or guest comes up now, and everything has to be probed there
+            return None  # a remote or guest node is starting, so all resources must be probed there
         if cluster.options.placement_strategy != "default" and not (may_rest(cluster) and room_only_shrinks(cluster)):
             return None
         if crowded := cluster.left_out.crowded:
             woken = {name for name, rest in resting.items() if any(one.name in crowded for one in rest.left_out)}
             return self._decide_part(state, now, components, awake | woken, tries - 1) if tries > 1 else None
         if any(rest.by_load for rest in resting.values()):
-            # Those that are awake now were so before, or they rested: what did they take then?
+            # Compare the placement of the rescheduled resources with their placement in the previous run.
             before = dict(self._taken)
             for name, rest in self._resting.items():
                 if name not in resting:
@@ -150,7 +152,7 @@ class SuccessiveDecisions:
         resting: dict[str, Rest],
         confirmed: Collection[str] = (),
     ) -> Cluster:
-        """Read all that does not rest, and of clones that rest the instances that have to go."""
+        """Build the working data for the components being scheduled and for clone instances that must stop."""
         part = _part(state, components, resting, self._nodes)
         departures = _departures(state, resting, self._nodes)
         return read_cluster(part, now, departures=departures, confirmed=confirmed)
@@ -158,8 +160,7 @@ class SuccessiveDecisions:
     def _awake(
         self, before: Components, components: Components, last: ClusterState, state: ClusterState
     ) -> set[str] | None:
-        """Return the components for which something has changed, or that do not rest; None where it may be
-        everything."""
+        """Return the components that have changed or still need actions, or None if a full run is required."""
         if components.ambiguous or not same_surroundings(last, state):
             return None
         awake: set[str] = set()
@@ -193,7 +194,7 @@ class SuccessiveDecisions:
         return awake
 
     def _remember(self, cluster: Cluster, components: Components) -> None:
-        """Add the components that rest to those that rested before; note what the others take."""
+        """Cache the components that need no actions, and record the placement of all other resources."""
         found = rests_of(cluster, components, self._resting, self._nodes)
         self._resting.update(found)
         resting = {one.name for rest in found.values() for one in rest.left_out}
@@ -203,11 +204,11 @@ class SuccessiveDecisions:
 def _part(
     state: ClusterState, components: Components, resting: dict[str, Rest], nodes: list[NodeFacts]
 ) -> ClusterState:
-    """Return the state without what rests."""
+    """Return a copy of the state without the components that can be skipped."""
     asleep: set[str] = set()
     outermost: set[str] = set()
     leaving: dict[str, set[str]] = {}
-    """By the names of nodes the primitives that have to go from there."""
+    """For each node name, the cloned primitives that must be stopped or promoted there."""
     names = {node.index: node.name for node in nodes}
     present = set[str]()
     for name, rest in resting.items():
@@ -254,7 +255,7 @@ def _without(status: NodeStatus, asleep: set[str]) -> NodeStatus:
 
 
 def _departures(state: ClusterState, resting: dict[str, Rest], nodes: list[NodeFacts]) -> dict[str, Departure]:
-    """Return by their ids the clones of which instances have to go; no more than these are read of them."""
+    """Return the instances to stop or promote in otherwise skipped clones, by clone id."""
     indices = {node.name: node.index for node in nodes}
     order = [indices[status.name] for status in state.node_status if status.name in indices]
     return {rest.left_out[0].name: rest.departure(order) for rest in resting.values() if rest.moving}

@@ -1,7 +1,7 @@
-"""Reads a document into a `ClusterState`, and again only what a patch touched.
+"""Parse a CIB into a `ClusterState`, and update the state incrementally from patches.
 
-With the room `document` the only part of the policy engine that sees XML. Differences between schema versions end
-here: old elements become what replaced them, so that the later stages know one form of each thing.
+Only this module and `pengine.document` read the scheduler's XML input. Elements of old schema versions are converted
+here, so later stages handle only the current form.
 """
 
 from __future__ import annotations
@@ -36,27 +36,27 @@ Tags = dict[str, tuple[str, ...]]
 
 
 def unpack(document: Document, zone: tzinfo = UTC, *, as_run: bool = False) -> ClusterState:
-    """Return the typed state of a document, which the state owns from now on.
+    """Parse a CIB document and return its state, which takes ownership of the document.
 
-    Dates in rules that have no offset are in `zone`; for `as_run` see `ClusterState`.
+    Dates without a UTC offset are interpreted in `zone`. For `as_run`, see `ClusterState`.
     """
     return LiveDocument(document, zone, as_run=as_run).state()
 
 
 def unpack_element(root: Element, zone: tzinfo = UTC, *, as_run: bool = False) -> ClusterState:
-    """Return the typed state of a `cib` element in its present form (for work on files, where no patch will follow)."""
+    """Parse a `cib` element that already has the current schema. The resulting state cannot be patched."""
     return DocumentReader(root, zone, None, as_run=as_run).state()
 
 
 class LiveDocument(Source):
-    """A document that changes by patches, and the state of it; only what a patch touched is read again.
+    """A CIB document that receives patches, and its parsed state. Only changed elements are parsed again.
 
-    Patches belong to the document as it is stored. Where its configuration is used in another form, a copy is read,
-    which is made anew, with everything that follows from it, when the configuration changes.
+    Patches apply to the document as stored. If its schema is old, a converted copy of the configuration is parsed. That
+    copy is rebuilt, and everything is parsed again, whenever the configuration changes.
     """
 
     def __init__(self, document: Document, zone: tzinfo = UTC, *, as_run: bool = False) -> None:
-        """The document belongs to this object from now on. Raises `SchemaError` where it can't be used."""
+        """Take ownership of the document. Raise `SchemaError` if it is unusable."""
         self._document = document
         self._zone = zone
         self._as_run = as_run
@@ -66,26 +66,26 @@ class LiveDocument(Source):
         self._begin(*_present_form(document.root))
 
     def _begin(self, configured: Element, told: tuple[str, ...]) -> None:
-        """Read the document as it is now, of which nothing has been read."""
+        """Create a new reader with empty caches."""
         root = self._document.root
         self.changes = ElementChanges()
         self._claim = root.get("validate-with", "")
         self._seen_at = 0
-        """Up to which change the configuration has the form that is read."""
+        """The change counter at which the need for a schema conversion was last checked."""
         self._is_copy = configured is not root
         self._reader = DocumentReader(root, self._zone, self.changes, configured, as_run=self._as_run)
         self._told = told
 
     @property
     def document(self) -> Document:
-        """As it is stored; for reading."""
+        """The document as stored, without schema conversion. Callers must not modify it."""
         return self._document
 
     def take(self, patch: Patch) -> None:
-        """Apply a patch; raises `PatchError` or `OldDataError`, and then changes nothing.
+        """Apply a patch. On failure, raise `PatchError` or `OldDataError` and leave the document unchanged.
 
-        The digest that a patch may carry is not looked at: it covers the whole document, status included, and to walk
-        through that costs more than all the rest. Who needs to be sure compares `configuration_digest`.
+        The patch's digest is not verified. It covers the whole CIB, including the status, and computing it would cost
+        more than everything else. Compare `configuration_digest` instead.
         """
         document = self._document
         mark = document.mark()
@@ -94,15 +94,15 @@ class LiveDocument(Source):
         document.forget_journal()
 
     def state(self) -> ClusterState:
-        """Return the state of the document as it is now. What did not change is the same object as in the last one.
+        """Return the current state, in which unchanged values are the same objects as in the previous state.
 
-        Raises `SchemaError` where its configuration can't be used any more.
+        Raise `SchemaError` if the configuration has become unusable.
         """
         self._look_at_form()
         return self._reader.state(self, self._told)
 
     def _look_at_form(self) -> None:
-        """Begin anew where the configuration, or the copy of it, is not what is to be read any more."""
+        """Repeat the schema conversion if the configuration has changed, and reset the reader if necessary."""
         root = self._document.root
         claim = root.get("validate-with", "")
         if claim == self._claim and not self._configuration_changed_since(self._seen_at):
@@ -117,23 +117,22 @@ class LiveDocument(Source):
         self._claim, self._seen_at = claim, self.changes.now
 
     def apply(self, *patches: Patch) -> ClusterState:
-        """See `ClusterState.apply`."""
+        """Apply patches and return the new state. See `ClusterState.apply`."""
         for patch in patches:
             self.take(patch)
         return self.state()
 
     def close(self) -> None:
-        """Let go of the document and its state, which is used no more.
+        """Release the document and its state by breaking the reference cycles between them.
 
-        They refer to each other, so that they would stay until the cyclic collector looks at what is old; in a worker
-        that loads a large document anew both would be in memory for long.
+        Otherwise they would stay in memory until a full garbage collection, alongside the next large CIB that the
+        worker loads.
         """
         self._reader.last = None
         self.changes.close()
 
     @property
     def version(self) -> CibVersion:
-        """The document's version."""
         return self._document.version
 
     @property
@@ -148,7 +147,7 @@ class LiveDocument(Source):
         )
 
     def configuration_digest(self) -> str:
-        """Return `Document.configuration_digest`; computed once for a version of the configuration."""
+        """Return the digest of the configuration section, cached per configuration version."""
         version = self._document.version.configuration
         if version != self._digest_of:
             self._digest, self._digest_of = self._document.configuration_digest(), version
@@ -156,7 +155,7 @@ class LiveDocument(Source):
 
 
 def _present_form(root: ChangeableElement) -> tuple[Element, tuple[str, ...]]:
-    """Return where the configuration is to be read from, and what was lost for it, in sentences."""
+    """Return the CIB converted to the current schema if necessary, and warnings about dropped settings."""
     if not is_former(root.get("validate-with", "")):
         return root, ()
     form = present_form.present_form(root)
@@ -167,10 +166,9 @@ def _present_form(root: ChangeableElement) -> tuple[Element, tuple[str, ...]]:
 
 
 class DocumentReader:
-    """Puts the state of a document together from its parts.
+    """Builds a `ClusterState` from the sections of a CIB.
 
-    Each part is a function of one element and what it looks at (see `pengine.document.reuse`); with `changes` the parts
-    are kept and those that still hold are used again.
+    If `changes` is given, parsed elements are cached and reused while they are valid. See `pengine.document.reuse`.
     """
 
     def __init__(
@@ -182,7 +180,7 @@ class DocumentReader:
         *,
         as_run: bool = False,
     ) -> None:
-        """`configured`: where the configuration is read from, if not from `root`; that must not change then."""
+        """If `configured` is given, the configuration is read from it instead of `root`. It must not change."""
         self._as_run = as_run
         self._root = root
         self._configured = root if configured is None else configured
@@ -197,7 +195,7 @@ class DocumentReader:
         self._constraints = ConstraintReader(changes, sets)
         self._status = StatusSectionReader(changes, sets)
         self.last: ClusterState | None = None
-        """The state that was returned last, of which the next one takes what is equal."""
+        """The previously returned state, whose unchanged sections the next state reuses."""
 
     def _sections(self) -> Iterable[Element]:
         if self._configured is self._root:
@@ -206,7 +204,7 @@ class DocumentReader:
         return [part for part in parts if part is not None]
 
     def state(self, source: LiveDocument | None = None, told: tuple[str, ...] = ()) -> ClusterState:
-        """Return the state of the document as it is now. `told`: see `ClusterState`."""
+        """Return the document's current state. `told` holds the warnings from the schema conversion."""
         configuration = self._configured.find("configuration")
         status = self._root.find("status")
         nodes = self._nodes.nodes(_section(configuration, "nodes"))
@@ -246,7 +244,7 @@ class DocumentReader:
 
 
 def _keep_what_is_equal(state: ClusterState, last: ClusterState | None) -> None:
-    """Let what is put together from parts that are the same be the same as well."""
+    """Reuse the previous state's objects for unchanged sections, so that they can be compared by identity."""
     if last is None:
         return
     if state.attributes == last.attributes:

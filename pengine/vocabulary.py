@@ -1,7 +1,7 @@
-"""The words of the policy engine as numbers: kinds, roles, reactions, flags of actions, marks of edges.
+"""Scheduler constants: resource kinds, roles, failure policies, action flags and ordering flags.
 
-Plain integers, because actions and edges are tested for them millions of times; each group is in the order in which
-its members compare.
+They are plain integers, because a run tests them millions of times. The order within each group is significant for
+comparisons.
 """
 
 from __future__ import annotations
@@ -10,17 +10,17 @@ from __future__ import annotations
 PRIMITIVE, GROUP, CLONE, BUNDLE = 0, 1, 2, 3
 KIND_NAMES = ("primitive", "group", "clone", "bundle")
 
-# Roles, in order
+# Roles, lowest first
 UNKNOWN, STOPPED, STARTED, UNPROMOTED, PROMOTED = 0, 1, 2, 3, 4
 ROLE_NAMES = ("Unknown", "Stopped", "Started", "Unpromoted", "Promoted")
 
-# What a start needs
+# Values of the requires meta attribute
 NEEDS_NOTHING, NEEDS_QUORUM, NEEDS_FENCING, NEEDS_UNFENCING = 0, 1, 2, 3
 
-# What to do with a resource that is active more than once
+# Values of the multiple-active meta attribute
 STOP_START, STOP_ONLY, MULTIPLE_BLOCK, STOP_UNEXPECTED = 0, 1, 2, 3
 
-# What to do about a failure, mildest first
+# Failure policies (on-fail), mildest first
 (
     IGNORE,
     DEMOTE,
@@ -34,14 +34,14 @@ STOP_START, STOP_ONLY, MULTIPLE_BLOCK, STOP_UNEXPECTED = 0, 1, 2, 3
     FENCE,
 ) = range(10)
 
-# Probe modes of an entry
+# Values of resource-discovery
 PROBE_ALWAYS, PROBE_NEVER, PROBE_EXCLUSIVE = 0, 1, 2
 
 # Flags of an action
 OPTIONAL, RUNNABLE, PSEUDO, MIGRATABLE, ALWAYS_IN_GRAPH = 1, 2, 4, 8, 16
 ON_DC, RESCHEDULE, MIGRATION_ABORT, IN_GRAPH = 32, 64, 128, 256
 
-# Marks of an edge
+# Ordering flags (Edge.marks)
 ORDERED = 1 << 0
 THEN_IMPLIES_FIRST = 1 << 1
 FIRST_IMPLIES_THEN = 1 << 2
@@ -65,7 +65,7 @@ GUEST_ALLOWED = 1 << 19
 THEN_CANCELS_FIRST = 1 << 20
 
 ABSENT = -(1 << 50)
-"""Stands in a table for a node that has no entry."""
+"""The value in a score table for a node that is not among the resource's allowed nodes."""
 
 # The values of `Action.reason` that explanations depend on. The wording is Pacemaker's.
 REASON_NO_QUORUM = "no quorum"

@@ -1,8 +1,8 @@
-"""What the worker is asked and what it answers, as MessagePack in one frame each.
+"""The messages between the controller and the scheduler's worker, each sent as one MessagePack frame.
 
-Requests are taken in order. `LoadDocument` and `ApplyPatch` are not answered; what goes wrong with them is told
-in answer to the next `Schedule`, and every further one until a document is loaded. Each `Schedule` gets exactly
-one answer: `Outcome` or `Refused`. Each `Look` and `Trace` gets a `Seen`.
+Requests are handled in order. `LoadDocument` and `ApplyPatch` have no reply. If one of them fails, every `Schedule` is
+refused with that error until a document is loaded. Each `Schedule` gets exactly one `Outcome` or `Refused`. Each `Look`
+and `Trace` gets a `Seen`.
 """
 
 from __future__ import annotations
@@ -20,29 +20,29 @@ from pengine.graph import Busy, Graph
 
 
 class LoadDocument(msgspec.Struct, frozen=True, tag="load"):
-    """Work on this document from now on (XML of a whole CIB)."""
+    """A request to replace the worker's CIB with this complete XML document."""
 
     data: bytes
     at_ms: int = 0
-    """See `ApplyPatch`."""
+    """The time of the change, as in `ApplyPatch.at_ms`."""
 
 
 class ApplyPatch(msgspec.Struct, frozen=True, tag="patch"):
-    """The document changed by this patch."""
+    """A request to apply a patch to the worker's CIB."""
 
     patch: Patch
     at_ms: int = 0
-    """When, since the epoch; 0: nobody will ask what was in it."""
+    """The time of the change in milliseconds since the epoch, or 0 if it need not be recorded for incidents."""
 
 
 class Schedule(msgspec.Struct, frozen=True, tag="schedule"):
-    """Decide; `now` is in seconds since the epoch.
+    """A request to run the scheduler. `now` is in seconds since the epoch.
 
-    `version` (admin_epoch, epoch, num_updates) and `configuration` (`Document.configuration_digest`) are those of the
-    document that the asker means. The worker refuses where its own is older, or is the same configuration version
-    with another content. Where they are left out nothing is compared.
+    `version` (admin_epoch, epoch, num_updates) and `configuration` (`Document.configuration_digest`) optionally
+    identify the sender's CIB. The worker refuses the request if its own CIB is older, or has different content for the
+    same configuration version.
 
-    `busy`: what is in flight. The graph has nothing that depends on it (`pengine.beside`).
+    `busy` lists the operations in flight. Actions that depend on them are omitted (see `pengine.beside`).
     """
 
     request: int
@@ -53,20 +53,20 @@ class Schedule(msgspec.Struct, frozen=True, tag="schedule"):
 
 
 class Outcome(msgspec.Struct, frozen=True, tag="outcome"):
-    """What was decided."""
+    """The reply to a successful `Schedule`: the transition graph and notices for the administrator."""
 
     request: int
     graph: Graph
     notes: tuple[str, ...] = ()
-    """Sentences for people: what can't be done and why."""
+    """Human-readable warnings, such as why a resource cannot start."""
     plans: tuple[str, ...] = ()
-    """Sentences for people that hold until the graph is carried out."""
+    """Human-readable notices that apply until the graph has been executed."""
     topics: Notices = {}
     """The topics of `notes` and `plans`."""
 
 
 class Refused(msgspec.Struct, frozen=True, tag="refused"):
-    """There is no decision: the document or a patch could not be used. A document must be loaded anew."""
+    """The reply to a `Schedule` that failed because the CIB or a patch was unusable. The CIB must be reloaded."""
 
     request: int
     reason: str
@@ -75,7 +75,7 @@ class Refused(msgspec.Struct, frozen=True, tag="refused"):
 
 
 class Look(msgspec.Struct, frozen=True, tag="look"):
-    """Say how the services are; `now` is in seconds since the epoch."""
+    """A request for the current state of all services. `now` is in seconds since the epoch."""
 
     now: int
 
@@ -89,13 +89,16 @@ class Trace(msgspec.Struct, frozen=True, tag="trace"):
 
 
 class Seen(msgspec.Struct, frozen=True, tag="seen"):
-    """The services, and the results in the patches since the last time. `state`: the document's version."""
+    """The reply to `Look` or `Trace`, with the service states and the operation results since the last `Look`.
+
+    `state` is the CIB version.
+    """
 
     state: str = ""
     services: tuple[Service, ...] = ()
     results: tuple[Result, ...] = ()
     trouble: str = ""
-    """Why there is nothing."""
+    """An error message, if the request failed."""
     causes: tuple[Cause | None, ...] = ()
     """The answer to a `Trace`, with None for an unknown cause. Empty until the search is complete."""
 
@@ -111,16 +114,16 @@ _decode_reply: Callable[[bytes], WorkerReply] = msgpack_decoder(WorkerReply)
 
 
 class WireError(ValueError):
-    """Bytes that are not what they should be."""
+    """A message could not be decoded."""
 
 
 def encode_request(message: WorkerRequest) -> bytes:
-    """Return a request as bytes."""
+    """Encode a request as MessagePack."""
     return _encoder.encode(message)
 
 
 def decode_request(data: bytes) -> WorkerRequest:
-    """Return the request that `encode_request` made; raises `WireError`."""
+    """Decode a request. Raise `WireError` if it is malformed."""
     try:
         return _decode_request(data)
     except msgspec.MsgspecError as error:
@@ -128,12 +131,12 @@ def decode_request(data: bytes) -> WorkerRequest:
 
 
 def encode_reply(message: WorkerReply) -> bytes:
-    """Return an answer as bytes."""
+    """Encode a reply as MessagePack."""
     return _encoder.encode(message)
 
 
 def decode_reply(data: bytes) -> WorkerReply:
-    """Return the answer that `encode_reply` made; raises `WireError`."""
+    """Decode a reply. Raise `WireError` if it is malformed."""
     try:
         return _decode_reply(data)
     except msgspec.MsgspecError as error:
@@ -141,12 +144,12 @@ def decode_reply(data: bytes) -> WorkerReply:
 
 
 def encode_graph(graph: Graph) -> bytes:
-    """Return the graph as bytes."""
+    """Encode a transition graph as MessagePack."""
     return _encoder.encode(graph)
 
 
 def decode_graph(data: bytes) -> Graph:
-    """Return the graph that `encode_graph` made; raises `WireError`."""
+    """Decode a transition graph. Raise `WireError` if it is malformed."""
     try:
         return _decode_graph(data)
     except msgspec.MsgspecError as error:

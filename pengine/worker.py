@@ -1,7 +1,6 @@
-"""The worker's side of the conversation: keeps one document, decides when asked.
+"""The scheduler worker, which keeps a copy of the CIB and runs the scheduler on request.
 
-Pure but for what it keeps: bytes of a request in, bytes of the answer (or nothing) out. The process around it is
-`pengine.__main__`.
+It performs no I/O: it receives encoded requests and returns encoded replies. `pengine.__main__` runs it as a process.
 """
 
 from __future__ import annotations
@@ -31,19 +30,19 @@ from pengine.transition.announcements import with_announcements, with_early_look
 from pengine.unpack import LiveDocument
 
 UNSEEN_MAX = 20_000
-"""Patches that are kept until somebody looks."""
+"""The maximum number of patches that are kept for the next `Look` request."""
 
 
 class Worker:
-    """Answers requests in order.
+    """Handles the controller's requests in order.
 
-    Invariant: either there is a document, which contains all patches that came after it, or there is the reason why
-    there is none. Patches are applied as they come, while nobody waits; what they touched is read again when something
-    is to be decided, once for all of them.
+    Invariant: the worker has either a CIB that includes all patches received since it was loaded, or an error that
+    explains why it has none. Patches are applied on arrival. The changed elements are parsed later, once for all
+    patches, when the state is needed.
     """
 
     def __init__(self, zone: tzinfo = UTC, *, as_run: bool = False) -> None:
-        """`as_run`: leave alone what Pacekeeper has no runner for, as its clusters have to."""
+        """`as_run` selects Pacekeeper's runtime behaviour. See `ClusterState.as_run`."""
         self._zone = zone
         self._as_run = as_run
         self._document: LiveDocument | None = None
@@ -57,7 +56,10 @@ class Worker:
         self._tracing: tuple[wire.Trace, Generator[None, None, list[Cause | None]]] | None = None
 
     def handle(self, payload: bytes) -> bytes | None:
-        """Take one request; return the answer where the request has one. Raises `WireError`."""
+        """Handle an encoded request and return its encoded reply, if it has one.
+
+        Raise `WireError` if it is malformed.
+        """
         request = wire.decode_request(payload)
         match request:
             case wire.LoadDocument(data, at_ms):
@@ -81,10 +83,10 @@ class Worker:
         return None
 
     def _record(self, at_ms: int) -> None:
-        """Add the current state to the timeline. The next decision reuses what is read for this."""
+        """Add the current state to the input history. The next scheduler run reuses the parsed state."""
         self._unrecorded_at = 0
         if at_ms and self._document is not None:
-            with suppress(CibError):  # the next decision reports it
+            with suppress(CibError):  # the next scheduler run reports the error
                 self._timeline.add(self._document.state(), at_ms, self._document.changes)
 
     def _trace(self, request: wire.Trace) -> wire.Seen:
@@ -96,7 +98,7 @@ class Worker:
         except StopIteration as finished:
             self._tracing = None
             return wire.Seen(causes=tuple(finished.value))
-        except Exception as error:  # a defect in the search must not end the process that decides
+        except Exception as error:  # a bug in cause tracing must not terminate the scheduler
             self._tracing = None
             return wire.Seen(trouble=repr(error), causes=(None,) * len(request.interruptions))
         return wire.Seen()
@@ -120,7 +122,7 @@ class Worker:
         if self._document is None:
             return
         try:
-            # A document that was loaded may be newer than a patch that was on its way by then.
+            # A freshly loaded CIB may already include a patch that was in transit.
             if patch.target is None or patch.target > self._document.version:
                 self._document.take(patch)
         except CibError as error:
@@ -137,7 +139,7 @@ class Worker:
             outcome = self._decisions.decide(self._document.state(), request.now)
         except CibError as error:
             return wire.Refused(request.request, f"nothing can be decided: {error}", is_invalid=True)
-        # Whoever carries the graph out has no use for what is outside of it.
+        # The controller does not need the details of inputs that are not in the graph.
         graph = msgspec.structs.replace(outcome.graph, outside=())
         graph = with_announcements(beside(graph, outcome.cluster, self._decisions.components, request.busy))
         graph = with_migration_sources(with_early_looks(graph, outcome.cluster), outcome.cluster)
@@ -153,16 +155,16 @@ class Worker:
             cluster = read_cluster(state, now)
             found = services(cluster, lambda: (cluster, finish(cluster).graph), dated=False)
             results = self._results.read(patches, document, cluster, found)
-        except Exception as error:  # whatever is wrong with the telling must not cost a decision
+        except Exception as error:  # a bug in status reporting must not terminate the scheduler
             return wire.Seen(trouble=repr(error))
         return wire.Seen(str(document.version), tuple(found), results)
 
     def _difference(self, document: LiveDocument, request: wire.Schedule) -> str:
-        """Say in what our document is not the asker's; empty where it is.
+        """Describe how the worker's CIB differs from the controller's, or return "" if they match.
 
-        Status is compared by its version alone: a patch leads from one exact version to another. A configuration that
-        patches have changed is compared by its digest, which the asker has at hand and which is computed here once for
-        each version of it. What was loaded whole is the asker's; it may be newer than what was asked for.
+        The status is compared only by version, because each patch leads from one exact version to the next. A patched
+        configuration is also compared by digest. A configuration that was loaded whole came from the controller and
+        needs no check. The worker's CIB may be newer than the requested version.
         """
         ours, theirs = document.version, CibVersion(*request.version)
         if ours < theirs:

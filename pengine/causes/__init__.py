@@ -1,10 +1,10 @@
-"""Finds the change that made the scheduler stop a resource or fence a node.
+"""Find the change that made the scheduler stop a resource or fence a node.
 
-    occurrence  the typed values that incidents are made of
-    timeline    the recent inputs of the scheduler
-    changes     the differences between two inputs, and how to undo each
-    tracing     runs the scheduler with and without each change
-    results     the operation results that affect services
+- `pengine.causes.occurrence`: the typed events that incidents consist of.
+- `pengine.causes.timeline`: the scheduler's recent inputs.
+- `pengine.causes.changes`: the differences between two inputs, and how to undo each.
+- `pengine.causes.tracing`: reruns the scheduler with and without each change.
+- `pengine.causes.results`: the operation results that affect services.
 
-Nothing here influences a decision. See docs/design/incidents.md.
+This package has no influence on scheduling. See docs/design/incidents.md.
 """

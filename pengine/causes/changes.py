@@ -1,6 +1,6 @@
-"""Lists the differences between two inputs of the scheduler that can be causes, and undoes each separately.
+"""List the differences between two scheduler inputs that may have caused an interruption, each with a way to undo it.
 
-Expected operation results and the states of guest and bundle nodes are left out. They are consequences of decisions.
+Expected operation results and the states of guest and bundle nodes are omitted, because they follow from scheduling.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _SECTIONS = ("options", "nodes", "resources", "constraints", "tags", "resource_d
 
 
 class Change(NamedTuple):
-    """One difference. `undo` removes it from the state in which it appeared, or from a later one."""
+    """A difference between two scheduler inputs. `undo` reverts it in the newer input or in any later one."""
 
     event: Occurrence
     undo: Callable[[ClusterState], ClusterState]
@@ -34,7 +34,7 @@ class Change(NamedTuple):
 
 
 def changes(before: ClusterState, after: ClusterState, guests: Collection[str]) -> Iterator[Change]:
-    """Yield the differences. `guests` are the names of the guest and bundle nodes."""
+    """Yield the differences between two states. `guests` are the names of the guest and bundle nodes."""
     if is_true(before.attributes.get("have-quorum")) and not is_true(after.attributes.get("have-quorum")):
         yield Change(Occurrence(Code.QUORUM_LOST), lambda state: replace(state, attributes=before.attributes))
     if any(getattr(before, name) != getattr(after, name) for name in _SECTIONS):

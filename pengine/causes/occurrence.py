@@ -1,4 +1,4 @@
-"""Typed descriptions of what happened. Codes and field names are stored and published, so they must not change."""
+"""Typed events for incident reports. Codes and field names are stored and published, so they must not change."""
 
 from __future__ import annotations
 
@@ -57,13 +57,13 @@ class Occurrence(Struct, frozen=True, omit_defaults=True):
 
 
 class Interruption(Struct, frozen=True):
-    """A stop or demotion whose cause is wanted, or the fencing of `node` if `resource` is empty."""
+    """A stop or demotion whose cause is to be traced. If `resource` is empty, it is the fencing of `node`."""
 
     resource: str
     node: str
     since: int
     until: int
-    """The action began between these times, in milliseconds since the epoch."""
+    """The action began between `since` and `until`, in milliseconds since the epoch."""
 
 
 class StopReason(Struct, frozen=True, omit_defaults=True):

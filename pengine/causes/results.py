@@ -25,7 +25,10 @@ class _Role(Struct, frozen=True):
 
 
 class ResultReader:
-    """Remembers where each primitive last ran, because a negative probe matters only there."""
+    """Extracts operation results from patches.
+
+    It remembers where each primitive last ran, because a probe that reports "not running" matters only on that node.
+    """
 
     def __init__(self) -> None:
         self._places: dict[str, tuple[str, ...]] = {}
@@ -33,7 +36,7 @@ class ResultReader:
     def read(
         self, patches: Iterable[tuple[int, Patch]], document: Document, cluster: Cluster, services: Sequence[Service]
     ) -> tuple[Result, ...]:
-        """Return the results in patches, which are given with their times. The other arguments are the outcome."""
+        """Return the relevant results in timestamped patches. The other arguments give the state after the patches."""
         entries = [(at, each) for at, patch in patches for each in _entries(patch, document) if self._matters(each)]
         parts = (part for each in services for part in each.parts)
         self._places = {part.name: part.nodes or self._places.get(part.name, ()) for part in parts}

@@ -26,7 +26,7 @@ class Input(Struct, frozen=True, eq=False):
 
 
 class Timeline:
-    """The inputs, oldest first."""
+    """The recent scheduler inputs, oldest first."""
 
     def __init__(self) -> None:
         self.inputs: deque[Input] = deque(maxlen=LENGTH_MAX)
@@ -40,7 +40,7 @@ class Timeline:
         return has_budget and _may_be_a_cause(patch)
 
     def add(self, state: ClusterState, at: int, document: object) -> None:
-        """Add an input. `document` is another object whenever the whole CIB has been read again."""
+        """Add a scheduler input. The identity of `document` changes whenever the whole CIB has been reloaded."""
         if self.inputs and at < self.inputs[-1].at:  # the clock was set back
             self.inputs.clear()
             self._document_starts.clear()

@@ -1,9 +1,9 @@
-"""Finds the cause of an interruption by running the scheduler on recorded inputs.
+"""Find the cause of an interruption by rerunning the scheduler on recorded inputs.
 
-The search finds the input from which on the scheduler planned the interruption. It then undoes the changes that led to
-that input, newest first. The cause is the change whose removal lets the resource keep running.
+The search finds the first input for which the scheduler planned the interruption. It then undoes the changes that led
+to that input, newest first. The cause is the change without which the resource keeps running.
 
-The generators yield after each run of the scheduler, so that the worker can serve a real decision in between.
+The generators yield after each scheduler run, so that the worker can serve real requests in between.
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ UNDONE_MAX = 40
 """The cause is reported as unknown after this many changes have been tried."""
 
 _Place = tuple[str, str]
-"""A primitive and its node. The node itself has an empty string for the primitive."""
+"""A (primitive, node) pair. An empty primitive name denotes the node itself."""
 
 
 class _Plan(Struct, frozen=True):
-    """The part of a decision that the search needs."""
+    """The results of a scheduler run that cause tracing needs."""
 
     interrupted: dict[_Place, StopReason | None]
     active: set[_Place]
@@ -47,7 +47,7 @@ class _Plan(Struct, frozen=True):
 
 
 class Tracer:
-    """Traces interruptions through a fixed list of inputs. Those with a common cause share the scheduler's runs."""
+    """Finds the causes of interruptions in a fixed list of inputs, sharing scheduler runs between the searches."""
 
     def __init__(self, inputs: Sequence[Input], wanted: Sequence[Interruption]) -> None:
         self._wanted = wanted
@@ -67,7 +67,7 @@ class Tracer:
         return found
 
     def _until_first_planned(self, wanted: Interruption) -> Generator[None, None, list[Input]]:
-        """Return the inputs up to the one from which on the interruption was planned without a break."""
+        """Return the inputs up to the start of the unbroken sequence in which the interruption was planned."""
         place = wanted.resource, wanted.node
         inputs = [each for each in self._inputs if each.at <= wanted.until]
         if inputs and (last := (yield from self._plan(inputs[-1]))).expires_by(wanted.until):

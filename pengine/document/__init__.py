@@ -1,5 +1,4 @@
-"""What a document says, as typed values.
+"""Parse the sections of the CIB into typed values.
 
-The only room that sees XML. Nothing here decides anything, and a decision never changes a value of this room: parts
-that a patch left alone are the same objects in the next state.
+Scheduler runs never modify these values. A value that a patch does not affect is the same object in the next state.
 """

@@ -1,4 +1,4 @@
-"""What each kind of constraint says, typed, and how the constraints section is read, in document order."""
+"""Typed definitions of constraints, and the parser for the CIB's constraints section."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pengine.document.state import NodeDefinition
 
 
 class SetDefinition(msgspec.Struct):
-    """A `resource_set` of a constraint; texts as they stand."""
+    """A constraint's `resource_set`, with its attributes as unparsed strings."""
 
     id: str
     members: tuple[str, ...]
@@ -44,12 +44,12 @@ class LocationDefinition(msgspec.Struct):
 
     @property
     def named(self) -> tuple[str | None, ...]:
-        """The resources that it names outside its sets."""
+        """The resource ids that the constraint refers to directly, outside resource sets."""
         return (self.resource,)
 
     @property
     def is_plain(self) -> bool:
-        """Whether it depends on neither the time nor what is told of nodes."""
+        """Whether the constraint is independent of time and of node attributes."""
         return self.rule is None
 
 
@@ -68,12 +68,12 @@ class ColocationDefinition(msgspec.Struct):
 
     @property
     def named(self) -> tuple[str | None, ...]:
-        """The resources that it names outside its sets."""
+        """The resource ids that the constraint refers to directly, outside resource sets."""
         return (self.dependent, self.primary)
 
     @property
     def is_plain(self) -> bool:
-        """Whether it depends on neither the time nor what is told of nodes."""
+        """Whether the constraint is independent of time and of node attributes."""
         return self.node_attribute in (None, "#uname")
 
 
@@ -93,12 +93,12 @@ class OrderDefinition(msgspec.Struct):
 
     @property
     def named(self) -> tuple[str | None, ...]:
-        """The resources that it names outside its sets."""
+        """The resource ids that the constraint refers to directly, outside resource sets."""
         return (self.first, self.then)
 
     @property
     def is_plain(self) -> bool:
-        """Whether it depends on neither the time nor what is told of nodes."""
+        """Whether the constraint is independent of time and of node attributes."""
         return True
 
 
@@ -114,12 +114,12 @@ class TicketDefinition(msgspec.Struct):
 
     @property
     def named(self) -> tuple[str | None, ...]:
-        """The resources that it names outside its sets."""
+        """The resource ids that the constraint refers to directly, outside resource sets."""
         return (self.resource,)
 
     @property
     def is_plain(self) -> bool:
-        """Whether it depends on neither the time nor what is told of nodes."""
+        """Whether the constraint is independent of time and of node attributes."""
         return True
 
 
@@ -128,7 +128,7 @@ Constraints = tuple[ConstraintDefinition, ...]
 
 
 class ConstraintReader:
-    """Reads the parts of the constraints section, each constraint by itself."""
+    """Parses the constraints section, caching each constraint separately."""
 
     __slots__ = ("_constraints", "_resolver", "_sections")
 
@@ -138,14 +138,14 @@ class ConstraintReader:
         self._sections: Callable[[Element], Constraints] = reader(changes, self._read_section)
 
     def constraints(self, section: Element | None) -> Constraints:
-        """Return the constraints, in document order; none where there is no section."""
+        """Return the constraints in document order. A missing section counts as empty."""
         return self._sections(section) if section is not None else ()
 
     def _read_section(self, section: Element) -> Constraints:
         return tuple([definition for element in section for definition in self._constraints(element)])
 
     def _read_constraint(self, element: Element) -> Constraints:
-        """Return what an element says: several definitions where a location has several rules."""
+        """Parse a constraint element. A location constraint yields one definition per rule."""
         if element.tag == "rsc_location":
             return tuple(_locations(element, self._resolver))
         if element.tag == "rsc_colocation":
@@ -158,7 +158,7 @@ class ConstraintReader:
 
 
 def ping_bans(nodes: Sequence[NodeDefinition]) -> Constraints:
-    """Return a ban for each old ping node, which can run nothing; they count after all other constraints."""
+    """Return constraints that ban all resources from legacy ping nodes. They follow the configured constraints."""
     return tuple(
         LocationDefinition(
             id=f"pcmk__ping-ban-{node.id}",

@@ -1,4 +1,4 @@
-"""Reads the history of one resource on one node from its elements."""
+"""Parse the operation history of one resource on one node."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ _RC_ERROR = 1
 
 
 def read_history(element: Element) -> ResourceHistory:
-    """Return what an `lrm_resource` says."""
+    """Parse an `lrm_resource` element."""
     return ResourceHistory(
         id=element.get("id") or "",
         standard=element.get("class") or "",
         provider=element.get("provider"),
         type=element.get("type") or "",
         container=element.get("container"),
-        shutdown_lock=leading_integer(element.get("shutdown-lock")) or None,  # 0: a lock that is over
+        shutdown_lock=leading_integer(element.get("shutdown-lock")) or None,  # 0 means that the lock was released
         entries=tuple([_history_entry(op) for op in element if op.tag == "lrm_rsc_op"]),
         last_role=element.get("last-role"),
     )

@@ -1,4 +1,4 @@
-"""Evaluates name/value sets: which value each name has, given the rules that hold."""
+"""Evaluate name/value sets and their rules to obtain the effective values."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _CANCELLED = "#default"
 
 
 def evaluate(block: NameValueBlock, context: RuleContext) -> dict[str, str]:
-    """Return the values of the sets whose rules hold; the first value of a name counts."""
+    """Return the values of the sets whose rules are satisfied. The first value of a name takes precedence."""
     values: dict[str, str] = {}
     for item in block.sets:
         if item.rule is not None and not passes(item.rule, context):
@@ -25,6 +25,6 @@ def evaluate(block: NameValueBlock, context: RuleContext) -> dict[str, str]:
 
 
 def merge_missing(target: dict[str, str], values: Mapping[str, str]) -> None:
-    """Add the values of names that the target does not have."""
+    """Copy values into `target` without overwriting existing keys."""
     for name, value in values.items():
         target.setdefault(name, value)

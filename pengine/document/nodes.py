@@ -1,4 +1,4 @@
-"""Reads the configured nodes."""
+"""Parse the CIB's nodes section."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Nodes = tuple[NodeDefinition, ...]
 
 
 class NodeReader:
-    """Reads the parts of the nodes section."""
+    """Parses the nodes section, caching each node separately."""
 
     __slots__ = ("_nodes", "_sections", "_sets")
 
@@ -25,7 +25,7 @@ class NodeReader:
         self._sections: Callable[[Element], Nodes] = reader(changes, self._read_section)
 
     def nodes(self, section: Element | None) -> Nodes:
-        """Return the nodes, in document order; none where there is no section."""
+        """Return the nodes in document order. A missing section counts as empty."""
         return self._sections(section) if section is not None else ()
 
     def _read_section(self, section: Element) -> Nodes:

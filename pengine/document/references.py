@@ -1,4 +1,4 @@
-"""Follows `id-ref`: one element may stand for another, anywhere in the document."""
+"""Resolve `id-ref` attributes, by which an element refers to another element anywhere in the CIB."""
 
 from __future__ import annotations
 
@@ -9,27 +9,27 @@ from pengine.document.reuse import ElementChanges
 
 
 class References:
-    """Where the ids of a document are, section by section (the children of `cib`)."""
+    """An index of the CIB's elements by id, kept separately for each top-level section."""
 
     __slots__ = ("_all", "_changes", "_sections")
 
     def __init__(self, sections: Iterable[Element], changes: ElementChanges | None) -> None:
-        """`sections` is gone through for each reference: a `cib` element always has its present children."""
+        """`sections` is iterated for every lookup, so passing the `cib` element gives its current children."""
         self._all = sections
         self._changes = changes
         self._sections: dict[Element, tuple[int, dict[str, Element]]] = {}
-        """When the ids of a section were collected, and where each of them is first."""
+        """For each section, the change counter at which it was indexed, and the first element with each id."""
         if changes is not None:
             changes.on_forget(self._forget, self._sections.clear)
 
     def resolve(self, element: Element) -> Element:
-        """Return the element that `id-ref` names (the first one of that id), or the element itself."""
+        """Return the first element that `id-ref` refers to, or the element itself if there is none."""
         reference = element.get("id-ref")
         if reference is None:
             return element
         for section in self._all:
             if self._changes is not None:
-                # The answer is another one as soon as anything in a section that was searched is.
+                # Any change in a searched section can change the result, so record a dependency on the section.
                 self._changes.contents[section] = None
             found = self._ids(section).get(reference)
             if found is not None:

@@ -1,4 +1,4 @@
-"""Reads the resources, with what templates give them."""
+"""Parse the CIB's resources section and expand resource templates."""
 
 from __future__ import annotations
 
@@ -25,20 +25,20 @@ _RESOURCE_TAGS = frozenset({"primitive", "group", "clone", "master", "bundle"})
 _SAME_ROLE = {None: "Started", "Slave": "Started", "Unpromoted": "Started", "Master": "Promoted"}
 
 Derived = tuple[tuple[str, str], ...]
-"""(template, resource made of it), in document order."""
+"""Pairs of a template id and the id of a resource that uses the template, in document order."""
 Templates = dict[str, Element]
 
 
 class ResourceSection(msgspec.Struct):
-    """What the resources section says."""
+    """The parsed resources section."""
 
     definitions: tuple[ResourceDefinition, ...]
     derived: dict[str, tuple[str, ...]]
-    """For each template that is used: the resources made of it, in document order."""
+    """For each template in use, the ids of the resources that use it, in document order."""
 
 
 class ResourceReader:
-    """Reads the parts of the resources section."""
+    """Parses the resources section, caching each resource separately."""
 
     __slots__ = (
         "_as_run",
@@ -53,7 +53,7 @@ class ResourceReader:
     )
 
     def __init__(self, changes: ElementChanges | None, sets: SetReader, as_run: bool) -> None:
-        """`as_run`: see `ClusterState`."""
+        """`as_run` selects Pacekeeper's runtime behaviour. See `ClusterState.as_run`."""
         self._as_run = as_run
         self._changes = changes
         self._sets = sets
@@ -67,11 +67,11 @@ class ResourceReader:
         self._unfencing_at: Callable[[Element], bool] = reader(changes, _mentions_unfencing)
 
     def resources(self, section: Element | None) -> ResourceSection:
-        """Return what the section says; nothing where there is none."""
+        """Parse the resources section. A missing section counts as empty."""
         return self._sections(section) if section is not None else ResourceSection((), {})
 
     def any_unfencing(self, section: Element | None, defaults: Element | None) -> bool:
-        """Say whether any resource or default requires or provides unfencing."""
+        """Return whether any resource or resource default requires or provides unfencing."""
         return any(self._unfencing(parent) for parent in (section, defaults) if parent is not None)
 
     def _unfencing_in(self, section: Element) -> bool:
@@ -183,9 +183,9 @@ def _mentions_unfencing(element: Element) -> bool:
 
 
 def _guest(element: Element) -> dict[str, str] | None:
-    """Read what makes a primitive the launcher of a guest node.
+    """Return a primitive's own meta attributes if they define a guest node, otherwise None.
 
-    Source: 2.1.5 takes the last value that stands there, with no regard to scores of sets and to rules.
+    As in Pacemaker 2.1.5, the last value of a name takes precedence, regardless of set scores and rules.
     """
     own = {
         pair.get("name") or "": pair.get("value") or ""
@@ -195,14 +195,14 @@ def _guest(element: Element) -> dict[str, str] | None:
     return own if "remote-node" in own else None
 
 
-# Reads what a `resources` says of its containers: how many, with which network and storage.
+# Bundles
 
 
 _RUNTIMES = ("docker", "podman")
 
 
 def unpack_bundle(element: Element) -> BundleDefinition | None:
-    """Return what a bundle says; None where it has no container runtime that is supported."""
+    """Parse a bundle's container, network and storage settings. Return None if its runtime is not supported."""
     container = next((child for child in element if child.tag in _RUNTIMES), None)
     if container is None:
         return None

@@ -1,11 +1,11 @@
-"""What was read of a document, kept for as long as what it was read from stays as it is.
+"""Cache parsed CIB elements until the XML that they depend on changes.
 
-A *part* is a typed value that was read from one element: a resource, a constraint, the history of one resource on one
-node, a whole section. While it is read it is noted what else it looked at: the parts inside (and what those looked
-at), sections searched for an `id-ref`, the list of templates. A part is read again when its element, or something
-below it, or something that it looked at has changed since; nobody has to know which kinds of parts depend on which
-kinds of changes. What is read again and says the same as before stays the same object, so that whoever keeps
-something about a part may go by its identity.
+A *part* is a typed value parsed from one element, such as a resource, a constraint, an operation history or a whole
+section. Its dependencies are recorded during parsing: nested parts and their dependencies, sections searched for an
+`id-ref`, and the list of templates. A part is parsed again when its subtree or a dependency has changed, so no explicit
+invalidation rules are needed.
+
+If the new value equals the old one, the old object is kept. Callers can therefore compare parts by identity.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ T = TypeVar("T")
 
 
 class CachedPart(Generic[T]):
-    """A value, when it was read, and what it depends on besides its own element."""
+    """A parsed value, with the change counter at which it was parsed and the other elements that it depends on."""
 
     __slots__ = ("contents", "listings", "read_at", "value")
 
@@ -32,17 +32,16 @@ class CachedPart(Generic[T]):
         self.value = value
         self.read_at = read_at
         self.contents = contents
-        """Elements that it depends on with everything below them."""
+        """The elements on whose entire subtree the value depends."""
         self.listings = listings
-        """Elements of which it depends on which children they have (names and ids)."""
+        """The elements on whose list of children (tags and ids) the value depends."""
 
 
 class ElementChanges:
-    """Which elements have changed, and when; what the part that is being read looks at.
+    """Tracks when each XML element last changed, and collects the dependencies of the value being parsed.
 
-    Invariant: `changed` has every element at or below which something changed since it was first seen (unless it left
-    the tree), with the time of the latest change, and `relisted` every element whose children came, went or changed
-    their id.
+    Invariant: `_changed` holds the latest change counter of every element in the tree whose subtree has changed.
+    `_relisted` does the same for every element whose children were added, removed or given another id.
     """
 
     __slots__ = (
@@ -59,32 +58,32 @@ class ElementChanges:
 
     def __init__(self) -> None:
         self.now = 0
-        """Counts the batches of changes."""
+        """The change counter, incremented for each batch of changes."""
         self.contents: dict[Element, None] = {}
         self.listings: dict[Element, None] = {}
         self.readings = 0
-        """How many parts were read, ever: what work there was."""
+        """The total number of elements parsed, as a measure of work."""
         self.replaced = 0
-        """When a whole section came or went, and everything has to be read again."""
+        """The change counter when a top-level section was last added or removed, which invalidates everything."""
         self._changed: dict[Element, int] = {}
         self._relisted: dict[Element, int] = {}
         self._forgetters: list[Callable[[Element], None]] = []
         self._closers: list[Callable[[], None]] = []
 
     def on_forget(self, forget: Callable[[Element], None], close: Callable[[], None]) -> None:
-        """Have `forget` called with every element that has left the tree, and `close` when all is over."""
+        """Register a callback for each element that is removed from the tree, and one for `close`."""
         self._forgetters.append(forget)
         self._closers.append(close)
 
     def close(self) -> None:
-        """Let go of everything: what keeps parts refers to this, and this to them."""
+        """Clear all caches, to break the reference cycles between them and this object."""
         for close in self._closers:
             close()
         for kept in (self._forgetters, self._closers, self._changed, self._relisted):
             kept.clear()
 
     def note(self, root: Element, entries: list[JournalEntry]) -> None:
-        """Take what was done to the tree of `root`."""
+        """Record the changes that journal entries describe for the tree at `root`."""
         self.now += 1
         for entry in entries:
             if isinstance(entry, AttributesChanged):
@@ -111,7 +110,7 @@ class ElementChanges:
             self.replaced = self.now
 
     def _forget(self, gone: Element) -> None:
-        """What left the tree is not kept alive; were it to come back, it would be read again."""
+        """Drop all references to a removed subtree. If it is inserted again, it is parsed again."""
         for element in gone.iter():
             self._changed.pop(element, None)
             self._relisted.pop(element, None)
@@ -120,15 +119,15 @@ class ElementChanges:
 
     @property
     def remembered(self) -> int:
-        """Of how many elements it is remembered that they changed."""
+        """The number of elements that are recorded as changed."""
         return len(self._changed)
 
     def changed_at(self, element: Element) -> int:
-        """Return when something last changed at or below an element; 0: never."""
+        """Return the change counter of the last change in an element's subtree, or 0 if it never changed."""
         return self._changed.get(element, 0)
 
     def holds(self, element: Element, part: CachedPart[T]) -> bool:
-        """Say whether a part would be read as it was."""
+        """Return whether a cached value is still valid."""
         since = part.read_at
         if self.replaced > since or self._changed.get(element, 0) > since:
             return False
@@ -140,12 +139,12 @@ class ElementChanges:
 
 
 class PartCache(Generic[T]):
-    """The parts of one kind, by the element that they are read from."""
+    """A cache of parsed values of one type, keyed by XML element."""
 
     __slots__ = ("_changes", "_parts", "_read")
 
     def __init__(self, changes: ElementChanges | None, read: Callable[[Element], T]) -> None:
-        """`read` makes the value; without `changes` nothing is kept, since no change will follow."""
+        """`read` parses an element. If `changes` is None, no patches will follow and nothing is cached."""
         self._changes = changes
         self._read = read
         self._parts: dict[Element, CachedPart[T]] = {}
@@ -153,7 +152,7 @@ class PartCache(Generic[T]):
             changes.on_forget(self._forget, self._close)
 
     def of(self, element: Element) -> T:
-        """Return the part of an element: the one that is there already if it still holds."""
+        """Return the parsed value of an element, from the cache if it is still valid."""
         changes = self._changes
         if changes is None:
             return self._read(element)
@@ -191,9 +190,9 @@ def _closed(element: Element) -> NoReturn:
 
 
 def reader(changes: ElementChanges | None, read: Callable[[Element], T]) -> Callable[[Element], T]:
-    """Return what reads the parts of one kind, for which `read` makes the value.
+    """Wrap the parsing function `read` in a cache.
 
-    Without `changes` that is `read` itself, since no change will follow.
+    If `changes` is None, no patches will follow, and `read` is returned as it is.
     """
     if changes is None:
         return read

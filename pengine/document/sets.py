@@ -1,4 +1,4 @@
-"""Reads name/value sets (options, attributes, meta-attributes, utilization) in the order in which they are applied."""
+"""Parse name/value sets (options, attributes, meta attributes, utilization) and sort them by precedence."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pengine.document.state import EMPTY_BLOCK, NameValueBlock, NameValueSet
 
 
 class SetReader:
-    """Reads sets; dates without an offset in their rules are in `zone`."""
+    """Parses name/value sets. Dates in rules that have no UTC offset are interpreted in `zone`."""
 
     __slots__ = ("_references", "zone")
 
@@ -24,15 +24,17 @@ class SetReader:
         self.zone = zone
 
     def resolve(self, element: Element) -> Element:
-        """Return the element that `id-ref` names, or the element itself."""
+        """Return the element that `id-ref` refers to, or the element itself."""
         return self._references.resolve(element)
 
     def block(self, parent: Iterable[Element], tag: str, bootstrap_first: bool = False) -> NameValueBlock:
-        """Return the sets of one kind under `parent`, last in the document first, then by score."""
+        """Parse the sets with this tag under `parent`, sorted by descending score and then in reverse
+        document order.
+        """
         return self.block_of([child for child in parent if child.tag == tag], bootstrap_first)
 
     def block_of(self, elements: list[Element], bootstrap_first: bool = False) -> NameValueBlock:
-        """Return the block of these set elements, given in document order."""
+        """Parse set elements, given in document order, and sort them by precedence."""
         if not elements:
             return EMPTY_BLOCK
         resolved = [self.resolve(element) for element in elements]

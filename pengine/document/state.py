@@ -1,7 +1,7 @@
-"""What a document says, typed: the input of the policy engine.
+"""The scheduler's input: the CIB as typed values.
 
-These definitions hold no decision and are never changed by a run of the scheduler, so one state serves
-many runs. Texts that a later stage interprets (scores of rules, membership times) are kept as they stand.
+Scheduler runs never modify these values, so one state can serve many runs. Strings that a later stage interprets, such
+as rule scores and membership times, are kept unparsed.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class NameValueSet(msgspec.Struct):
-    """One set of name/value pairs, with the rule that switches it on."""
+    """A set of name/value pairs, with an optional rule that enables it."""
 
     id: str
     rule: Rule | None
@@ -27,7 +27,7 @@ class NameValueSet(msgspec.Struct):
 
 
 class NameValueBlock(msgspec.Struct):
-    """All sets of one kind under an element, in the order in which they are applied (first value wins)."""
+    """All name/value sets of one kind under an element, in order of precedence."""
 
     sets: tuple[NameValueSet, ...] = ()
     has_rules: bool = False
@@ -38,7 +38,7 @@ EMPTY_BLOCK = NameValueBlock()
 
 
 class NodeDefinition(msgspec.Struct):
-    """A `node` of the configuration."""
+    """A `node` element of the configuration."""
 
     id: str
     name: str
@@ -49,7 +49,7 @@ class NodeDefinition(msgspec.Struct):
 
 
 class OperationDefinition(msgspec.Struct):
-    """An `op` of a resource. `attributes` are all XML attributes but the id."""
+    """A configured operation (`op`). `attributes` holds all XML attributes except the id."""
 
     id: str
     name: str
@@ -61,14 +61,14 @@ class OperationDefinition(msgspec.Struct):
 
 
 class PortMapping(msgspec.Struct):
-    """A port (or range) of the host that leads into a container."""
+    """A host port or port range that is forwarded to a container."""
 
     source: str
     target: str
 
 
 class StorageMapping(msgspec.Struct):
-    """A directory of the host in a container; `per_replica`: a subdirectory for each replica."""
+    """A host directory that is mounted in a container. With `per_replica`, each replica gets a subdirectory."""
 
     source: str
     target: str
@@ -77,7 +77,7 @@ class StorageMapping(msgspec.Struct):
 
 
 class BundleDefinition(msgspec.Struct):
-    """What a bundle says of its containers."""
+    """The container, network and storage settings of a bundle."""
 
     runtime: str
     image: str
@@ -97,9 +97,9 @@ class BundleDefinition(msgspec.Struct):
 
 
 class ResourceDefinition(msgspec.Struct):
-    """A primitive, group, clone or bundle as configured, templates merged in.
+    """A configured primitive, group, clone or bundle, with its template expanded.
 
-    `tag` is the element's name; `attributes` are its XML attributes (they count as meta-attributes).
+    `tag` is the element name. `attributes` holds the XML attributes, which also count as meta attributes.
     """
 
     tag: str
@@ -117,16 +117,16 @@ class ResourceDefinition(msgspec.Struct):
     promotable_element: bool = False
     """True for the old `master` element, which overrides any `promotable` meta-attribute."""
     guest: dict[str, str] | None = None
-    """Of a primitive that launches a guest node: the meta-attributes that stand in the primitive itself (those of
-    a template or of a set that it refers to do not count here), whatever their rules say; of several values of one name
-    the last."""
+    """The meta attributes of a primitive that launches a guest node.
+
+    Templates, referenced sets and rules are ignored, and the last value of a name takes precedence.
+    """
     not_run: str = ""
-    """Why nothing is ever done with it (see `cib.catalogue.runners`); always empty where all of Pacemaker's kinds are
-    run."""
+    """Why Pacekeeper cannot run the resource's agent class, or "". Set only with `ClusterState.as_run`."""
 
 
 class HistoryEntry(msgspec.Struct):
-    """The result of one operation of a resource on a node, as the history keeps it."""
+    """The recorded result of one operation of a resource on a node (`lrm_rsc_op`)."""
 
     id: str
     task: str
@@ -150,7 +150,7 @@ class HistoryEntry(msgspec.Struct):
 
 
 class ResourceHistory(msgspec.Struct):
-    """Everything that is known of one resource on one node (`lrm_resource`)."""
+    """The operation history of one resource on one node (`lrm_resource`)."""
 
     id: str
     standard: str
@@ -164,7 +164,7 @@ class ResourceHistory(msgspec.Struct):
 
     @property
     def not_running(self) -> bool:
-        """Whether all that is known is that a probe found the resource not running, as on most nodes."""
+        """Whether the history consists only of a probe that found the resource stopped, as it does on most nodes."""
         return len(self.entries) == 1 and _found_nothing(self.entries[0])
 
 
@@ -172,8 +172,7 @@ _RC_NOT_RUNNING = 7
 
 
 def _found_nothing(entry: HistoryEntry) -> bool:
-    """Say whether an operation was a probe that found nothing running, and is neither kept as a failure nor
-    says that the resource may migrate there."""
+    """Return whether an entry is a probe that found the resource stopped, and records no failure or migration."""
     return (
         entry.rc == _RC_NOT_RUNNING
         and not (entry.migrate_target or entry.migrate_source)
@@ -185,7 +184,7 @@ def _found_nothing(entry: HistoryEntry) -> bool:
 
 
 class NodeStatus(msgspec.Struct):
-    """A `node_state`."""
+    """A parsed `node_state` element: membership, transient attributes and operation histories."""
 
     id: str | None
     name: str | None
@@ -205,24 +204,23 @@ class TicketStatus(msgspec.Struct):
 
 
 class Source:
-    """The document behind a state."""
+    """The interface to the CIB document from which a `ClusterState` was parsed."""
 
     def apply(self, *patches: Patch) -> ClusterState:
-        """Apply patchsets to the document and return the state of the result."""
+        """Apply patches to the document and return the new state."""
         raise NotImplementedError
 
 
 class ClusterState(msgspec.Struct):
-    """A whole document, typed. It owns the document that it was unpacked from.
+    """The whole CIB as typed values. The state owns the document that it was parsed from.
 
-    After `apply` everything that says the same as before is the same object: each node, resource (with all inside it),
-    constraint, history of a resource on a node, state of a node, ticket listing, and each of the fields here as a
-    whole. Who keeps something that follows from one of them alone may compare by identity, as long as he also keeps the
-    object (so that its identity is not given to another one).
+    `apply` preserves the identity of everything that is unchanged: each node, resource, constraint, operation history,
+    node state and ticket list, and each field as a whole. A cache may therefore compare these objects by identity,
+    provided that it keeps a reference so that the identity is not reused.
     """
 
     source: Source | None
-    """None where the state was read from an element alone, and no patch will follow."""
+    """The underlying document, or None if the state cannot be patched."""
     attributes: dict[str, str]
     """XML attributes of the `cib` element (have-quorum, dc-uuid, execution-date, ...)."""
     options: NameValueBlock
@@ -230,26 +228,29 @@ class ClusterState(msgspec.Struct):
     resources: tuple[ResourceDefinition, ...]
     constraints: tuple[ConstraintDefinition, ...]
     tags: dict[str, tuple[str, ...]]
-    """Tags and templates: id to the ids that it stands for, in document order."""
+    """For each tag and template, the ids of the resources that it represents, in document order."""
     resource_defaults: NameValueBlock
     operation_defaults: NameValueBlock
     tickets: tuple[TicketStatus, ...]
     node_status: tuple[NodeStatus, ...]
     zone: tzinfo = UTC
-    """The time zone in which dates without an offset are meant."""
+    """The time zone for dates that have no UTC offset."""
     any_unfencing: bool = False
-    """True where any resource requires or provides unfencing."""
+    """Whether any resource requires or provides unfencing."""
     told: tuple[str, ...] = ()
-    """What was lost while the configuration was brought to its present form, in sentences."""
+    """Warnings about settings that were dropped when the configuration was converted to the current schema."""
     as_run: bool = False
-    """Whether what Pacekeeper has no runner for is left alone, as its clusters do; else all is as in Pacemaker."""
+    """Whether to schedule as a running Pacekeeper cluster does, instead of reproducing Pacemaker's results.
+
+    See docs/design/scheduler.md for the differences.
+    """
 
     def apply(self, *patches: Patch) -> ClusterState:
-        """Apply patchsets, in their order, to the owned document and return the state of the result.
+        """Apply patches to the document in order, and return the new state.
 
-        Only what the patches touched is read again, once, however many there are. This state stays as it is, but can
-        not follow further patches. The digest that a patch carries is not compared. Errors are those of `cib.patchset`;
-        then the patches before the one that failed are in the document.
+        Only the affected elements are parsed again, once for all patches. The old state stays unchanged, but must not
+        be patched again. The digests in the patches are not verified. If a patch fails, its `cib.patchset` error is
+        raised and the earlier patches remain applied.
         """
         assert self.source is not None
         return self.source.apply(*patches)

@@ -1,4 +1,4 @@
-"""Reads the status: what is known of each node, and the history of each resource there; tickets."""
+"""Parse the CIB's status section: node states, operation histories and tickets."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _NO_BLOCKS = (EMPTY_BLOCK, EMPTY_BLOCK)
 
 
 class StatusSectionReader:
-    """Reads the parts of the status, each history by itself."""
+    """Parses the status section, caching each operation history separately."""
 
     __slots__ = ("_histories", "_node_states", "_sets", "_tickets", "_transient")
 
@@ -29,13 +29,13 @@ class StatusSectionReader:
         self._tickets: Callable[[Element], tuple[TicketStatus, ...]] = reader(changes, _read_tickets)
 
     def node_status(self, status: Element | None) -> tuple[NodeStatus, ...]:
-        """Return what is known of the nodes, in document order."""
+        """Return the node states in document order."""
         if status is None:
             return ()
         return tuple([self._node_states(element) for element in status if element.tag == "node_state"])
 
     def tickets(self, status: Element | None) -> tuple[TicketStatus, ...]:
-        """Return the state of tickets."""
+        """Return the state of each ticket."""
         found: tuple[TicketStatus, ...] = ()
         for section in status if status is not None else ():
             if section.tag == "tickets":
@@ -58,7 +58,7 @@ class StatusSectionReader:
         elif len(transient) == 1:
             attributes, utilization = self._transient(transient[0])
         else:
-            # The order of the sets goes across all of them.
+            # Precedence applies across all transient_attributes elements, so parse them together.
             attributes, utilization = self._blocks([item for section in transient for item in section])
         return NodeStatus(
             id=element.get("id"),

@@ -1,4 +1,4 @@
-"""Why a decision is as it is, as values for people's tools.
+"""Explain the result of a scheduler run as typed values, for tools to display.
 
-Reads a decision that is over, and changes nothing in it.
+This package never changes the result.
 """

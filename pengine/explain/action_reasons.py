@@ -1,4 +1,4 @@
-"""Why an action exists, what it waits for, and why it can't be done."""
+"""Explain why an action was scheduled, which actions it waits for, and why it is unrunnable."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _QUORUM = {REASON_NO_QUORUM: "no-quorum", REASON_QUORUM_FREEZE: "quorum-freeze"}
 
 
 def action_views(cluster: Cluster, resource: Resource) -> list[ActionView]:
-    """Explain the actions of a resource that are in the graph, and those that should be done and can't."""
+    """Explain a resource's actions that are in the graph, and its required actions that are unrunnable."""
     views: list[ActionView] = []
     for action in resource.work.actions:
         done = bool(action.flags & IN_GRAPH)
@@ -50,7 +50,7 @@ def action_views(cluster: Cluster, resource: Resource) -> list[ActionView]:
 
 
 def why_action(cluster: Cluster, action: Action) -> Reason:
-    """Return why an action is asked for."""
+    """Return the reason why an action was scheduled."""
     resource = action.resource
     assert resource is not None
     task = action.task
@@ -119,7 +119,7 @@ def _why_up(cluster: Cluster, action: Action, resource: Resource) -> Reason:
 
 
 def _required_by(cluster: Cluster, action: Action) -> Reason:
-    """Follow what made an action required to another resource's action, or to a changed definition."""
+    """Trace a required action back to another resource's action or to a configuration change."""
     seen = {action.id}
     current = action
     while current.required_by is not None and current.required_by.id not in seen:
@@ -137,7 +137,7 @@ def _required_by(cluster: Cluster, action: Action) -> Reason:
 
 
 def why_impossible(cluster: Cluster, action: Action) -> list[Reason]:
-    """Return why an action can't be done: from what it depends on to what is at the bottom of it."""
+    """Return the chain of reasons why an action is unrunnable, from its direct blocker to the root cause."""
     chain: list[Reason] = []
     seen: set[int] = set()
     current: Action | None = action
@@ -180,7 +180,7 @@ def _bottom(cluster: Cluster, action: Action) -> Reason:
 
 
 def _lineage(resource: Resource | None) -> list[str]:
-    """Return the ids of a resource and of all that it is in."""
+    """Return the ids of a resource and its ancestors."""
     found: list[str] = []
     while resource is not None:
         found.append(resource.id)
@@ -189,7 +189,7 @@ def _lineage(resource: Resource | None) -> list[str]:
 
 
 def order_between(cluster: Cluster, first: Action, then: Action) -> str:
-    """Return the id of the configured order that relates two actions, in either direction; empty where none does."""
+    """Return the id of the order constraint between two actions, in either direction, or "" if there is none."""
     firsts, thens = set(_lineage(first.resource)), set(_lineage(then.resource))
     task, later = BEGUN_BY.get(first.task, first.task), BEGUN_BY.get(then.task, then.task)
     for constraint, left, left_task, right, right_task in cluster.ledger.orders:

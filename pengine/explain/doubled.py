@@ -1,4 +1,4 @@
-"""Says in words what is done about a resource that is, or may be, active on several nodes."""
+"""Notices that describe the recovery of resources that are, or may be, active on several nodes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _FOLLOWS = {
 
 
 def doubled_plans(cluster: Cluster) -> Notices:
-    """Return a sentence for each such resource. What is left alone is told by `unmet`."""
+    """Return a notice for each multiply active resource that is being recovered. See also `unmet_reasons`."""
     return {
         f"{resource.id} counts as active on {', '.join(_place(cluster, resource, node) for node in nodes)}: "
         f"{follows}": state_topic(resource.id)
@@ -36,7 +36,7 @@ def _doubled(resources: Iterable[Resource]) -> Iterator[Resource]:
 
 
 def _place(cluster: Cluster, resource: Resource, node: Node) -> str:
-    """Return a node's name, with the reason where nobody saw the resource run there."""
+    """Return a node's name, with a note if the resource is only assumed to be active there after a failed probe."""
     for failed in cluster.failed_operations:
         entry = failed.entry
         if (failed.resource_id, failed.node, entry.task, entry.interval_ms) != (resource.id, node, "monitor", 0):

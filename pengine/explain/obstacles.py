@@ -1,4 +1,4 @@
-"""Why a resource can't be on a node: the state of the node, and the bans that the ledger knows."""
+"""Explain why a resource cannot run on a node, from the node's state and the recorded score changes."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ from pengine.vocabulary import ABSENT, IN_GRAPH, MULTIPLE_BLOCK, PROMOTED, ROLE_
 
 _HISTORY = frozenset({"not-installed", "hard-error", "fatal-error", "stop-failure", "on-fail", "masked-probe-failure"})
 _ELSEWHERE = frozenset({"target-role", "clone-max", "not-run"})
-"""Bans that concern all nodes alike; they are told once, not for each node."""
+"""Bans that apply to all nodes. They are reported once, not per node."""
 STRUCTURAL = frozenset({"container", "remote", "bundle", "not-considered"})
-"""Bans by what a resource is: nobody would expect it there."""
+"""Bans that follow from the type of resource, so that users would not expect it on the node."""
 
 
 def left_alone(resource: Resource) -> str:
-    """The id of the outermost unmanaged resource that this one is, or is in: that is where to change it."""
+    """Return the id of the highest unmanaged ancestor, or of the resource itself. That is where to set is-managed."""
     while resource.parent is not None and not resource.parent.managed:
         resource = resource.parent
     return resource.base_id
 
 
 def counted(rows: list[Contribution]) -> list[Contribution]:
-    """Return the contributions that counted in the end: without attempts that were taken back."""
+    """Return the score contributions without those that were rolled back."""
     kept: list[Contribution] = []
     by_node: dict[str, list[Contribution]] = {}
     for row in rows:
@@ -44,13 +44,13 @@ def counted(rows: list[Contribution]) -> list[Contribution]:
 
 
 def is_fenced(cluster: Cluster, node: Node) -> bool:
-    """Say whether the graph fences a node."""
+    """Return whether the transition fences a node."""
     fencings = (action for action in cluster.actions if action.task == "stonith" and action.flags & IN_GRAPH)
     return any(action.node is node and action.meta.get("stonith_action") != "on" for action in fencings)
 
 
 def node_state(cluster: Cluster, node: Node) -> Reason | None:
-    """Return what is the matter with a node as such."""
+    """Return the reason why a node cannot run any resources, or None if it is available."""
     kind = ""
     subject = ""
     if node.unclean:
@@ -76,7 +76,7 @@ def node_state(cluster: Cluster, node: Node) -> Reason | None:
 
 
 def obstacles(cluster: Cluster, resource: Resource, node: Node, rows: list[Contribution]) -> list[Reason]:
-    """Return everything that keeps a resource off a node, by its contributions there."""
+    """Return all reasons why a resource cannot run on a node. `rows` are its score contributions for that node."""
     found: list[Reason] = []
     state = node_state(cluster, node)
     if state is not None and not (node.is_guest and node.online):
@@ -94,7 +94,7 @@ def obstacles(cluster: Cluster, resource: Resource, node: Node, rows: list[Contr
             if reason not in found:
                 found.append(reason)
     if any(reason.kind in _HISTORY for reason in found):
-        # What it did is told; that it counts as a failure, too, adds nothing.
+        # The specific error is already reported, so the fail count adds no information.
         found = [reason for reason in found if reason.kind not in ("failed-there", "migration-threshold")]
     if MINUS_INFINITY < score < 0 and not found:
         found.append(Reason("negative", detail=str(score), node=node.name))
@@ -136,7 +136,7 @@ def _of_row(cluster: Cluster, resource: Resource, node: Node, row: Contribution)
 
 
 def tickets_of(resource: Resource) -> list[TicketConstraint]:
-    """Return the ticket constraints of a resource and of what it belongs to."""
+    """Return the ticket constraints of a resource and its ancestors."""
     found = list(resource.tickets)
     parent = resource.parent
     while parent is not None:
@@ -146,7 +146,7 @@ def tickets_of(resource: Resource) -> list[TicketConstraint]:
 
 
 def lost_and_frozen(cluster: Cluster, resource: Resource) -> TicketConstraint | None:
-    """Return the ticket constraint for which a resource is left as it is, if there is one."""
+    """Return the constraint that freezes a resource because its ticket was lost, or None."""
     for constraint in tickets_of(resource):
         granted, _ = cluster.tickets.get(constraint.ticket, (False, False))
         if constraint.loss_policy == "freeze" and not granted:
@@ -155,7 +155,7 @@ def lost_and_frozen(cluster: Cluster, resource: Resource) -> TicketConstraint | 
 
 
 def withheld_promotion(cluster: Cluster, resource: Resource) -> TicketConstraint | None:
-    """Return the constraint that lets instances run but not be promoted, for want of its ticket, if there is one."""
+    """Return the ticket constraint that currently prevents promotion but lets the instances run, or None."""
     for constraint in tickets_of(resource):
         granted, standby = cluster.tickets.get(constraint.ticket, (False, False))
         if constraint.role == PROMOTED and constraint.loss_policy != "stop" and (not granted or standby):
@@ -164,7 +164,7 @@ def withheld_promotion(cluster: Cluster, resource: Resource) -> TicketConstraint
 
 
 def why_not_run(resource: Resource) -> str:
-    """Return why nothing runs a resource, which may be for what it is a part of; empty where something does."""
+    """Return why the agent class of a resource or of an ancestor is unsupported, or "" if it is supported."""
     current: Resource | None = resource
     while current is not None:
         if current.definition.not_run:
@@ -174,12 +174,12 @@ def why_not_run(resource: Resource) -> str:
 
 
 def is_blocked_by_copies(resource: Resource) -> bool:
-    """Say whether a resource is blocked for being active more often than it may be (multiple-active=block)."""
+    """Return whether a resource is blocked because it is multiply active and has multiple-active=block."""
     return is_multiply_active(resource) and resource.settings.multiple_active == MULTIPLE_BLOCK
 
 
 def exit_reason(cluster: Cluster, operation: str, node: Node) -> str:
-    """Return what the agent said when a recorded operation failed."""
+    """Return the agent's exit reason for a failed operation, or ""."""
     for failed in cluster.failed_operations:
         if failed.entry.id == operation and failed.node is node and failed.entry.exit_reason:
             return failed.entry.exit_reason
@@ -219,7 +219,7 @@ def _with_primary(resource: Resource, node: Node, identifier: str) -> Reason:
 
 
 def colocated_places(colocation: Colocation) -> list[str]:
-    """Return the names of the nodes where the primary of a colocation is, in the role that counts."""
+    """Return the names of the nodes to which a colocation's primary is assigned in the required role."""
     primary, role = colocation.primary, colocation.primary_role
     if role == UNKNOWN:
         return [node.name for node in assigned_nodes(primary)]
@@ -232,7 +232,7 @@ def colocated_places(colocation: Colocation) -> list[str]:
 
 
 def _of_clone(cluster: Cluster, resource: Resource, node: Node, clone_id: str) -> list[Reason]:
-    """Say why an instance may not be where its clone is concerned; what is against the clone is against it."""
+    """Return the reasons at clone level why an instance cannot run on a node, such as a ban or an instance limit."""
     if not node.available():
         return []
     clone = cluster.by_id.get(clone_id)
@@ -251,7 +251,7 @@ def _of_clone(cluster: Cluster, resource: Resource, node: Node, clone_id: str) -
 
 
 def _lack(resource: Resource, node: Node) -> str:
-    """Return what a node has left of that which the resource needs."""
+    """Describe the utilization attributes for which a node has too little free capacity for a resource."""
     return ", ".join(
         f"{name}: needs {value}, has {max(0, node.utilization.get(name, 0))}"
         for name, value in resource.utilization.items()

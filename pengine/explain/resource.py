@@ -1,8 +1,7 @@
-"""Explains a resource: why it is where it is, why not elsewhere, and what is done about it.
+"""Explain a resource's placement and its scheduled actions.
 
-Pure and afterwards: it reads the ledger, the scores and the actions of a run that is over.
-
-See docs/design/scheduler.md, "Explanations".
+The explanation is derived from the score ledger and the actions of a completed scheduler run, without changing them.
+See docs/design/scheduler.md.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ from pengine.vocabulary import (
 
 
 class NothingToExplain(Exception):
-    """There is no such resource or node; `known` are the names that there are."""
+    """The requested resource or node does not exist. `known` lists the valid names."""
 
     def __init__(self, what: str, name: str, known: list[str]) -> None:
         super().__init__(f"there is no {what} '{name}'")
@@ -51,10 +50,10 @@ class NothingToExplain(Exception):
 
 
 def explain(cluster: Cluster, name: str, node_name: str | None = None) -> Explanation:
-    """Explain a resource, or an instance of one, on one node or on all.
+    """Explain the placement of a resource or clone instance, for one node or for all nodes.
 
-    To be asked after the graph was built. The name of what a clone consists of means all instances of it. Raises
-    NothingToExplain for a name that is not there.
+    Call this after the graph has been built. The name of a cloned resource selects all its instances. Raise
+    `NothingToExplain` for an unknown name.
     """
     node: Node | None = None
     if node_name is not None:
@@ -121,7 +120,7 @@ class _Explainer:
         self._rows = rows
 
     def part(self, resource: Resource) -> PartView:
-        """Explain one primitive."""
+        """Explain the placement and actions of one primitive."""
         views = self._node_views(resource)
         target = resource.placement.assigned
         verdict = self._verdict(resource)
@@ -153,7 +152,7 @@ class _Explainer:
             score = resource.placement.allowed.scores[node.index]
             mine = [row for row in rows if row.node == node.name]
             if withheld is not None and any(row.constraint == withheld.id for row in mine):
-                # said after the places were chosen, and of the promotion alone
+                # This ban was applied after assignment and affects only promotion.
                 mine = [row for row in mine if row.constraint != withheld.id]
                 score = mine[-1].result if mine else node.score
             view = NodeScore(
@@ -173,7 +172,7 @@ class _Explainer:
         return views
 
     def _against(self, resource: Resource, chosen: NodeScore, other: NodeScore) -> Reason:
-        """Say why a node that could be used lost against the one that was chosen."""
+        """Return why the chosen node was preferred to another eligible node."""
         best, mine = chosen.score or 0, other.score or 0
         if not resource.managed:
             return Reason("stays-unmanaged", chosen.node, "", left_alone(resource), other.node)
@@ -184,7 +183,7 @@ class _Explainer:
         return reason
 
     def _tie(self, resource: Resource, chosen: str, other: str) -> Reason:
-        """Say what decided between two nodes with the same score."""
+        """Return the rule that broke the tie between two nodes with the same score."""
         choice = self._cluster.ledger.choice(resource.id)
         if choice is None:
             return Reason("tie-order", chosen)
@@ -205,7 +204,7 @@ class _Explainer:
                 return Reason("tie-present", chosen)
         return Reason("tie-order", chosen)
 
-    # What becomes of it
+    # Verdict
 
     def _verdict(self, resource: Resource) -> str:
         target = resource.placement.assigned
@@ -234,7 +233,7 @@ class _Explainer:
             return "demotes"
         return "stays"
 
-    # Why
+    # Causes
 
     def _causes(self, resource: Resource, verdict: str, views: list[NodeScore]) -> list[Reason]:
         if verdict == "kept":
@@ -289,7 +288,7 @@ class _Explainer:
         return [reason]
 
     def _bound(self, resource: Resource, chosen: NodeScore) -> Reason | None:
-        """Return what a resource has to follow to its node, if it has no choice of its own."""
+        """Return the group membership or mandatory colocation that dictates a resource's node, or None."""
         parent = resource.parent
         if parent is not None and parent.kind == GROUP and parent.settings.collocated:
             position = parent.children.index(resource)
@@ -443,7 +442,7 @@ class _Explainer:
 
 
 _EVERYWHERE = frozenset({"with-nowhere", "with-nowhere-role", "ticket", "multiple-active"})
-"""Obstacles that are the same on every node, so that they are told once."""
+"""Reasons that are the same on every node and are therefore reported only once."""
 _STATES = frozenset({"offline", "unclean", "standby", "standby-on-fail", "pending", "shutdown", "node-maintenance"})
 
 

@@ -1,4 +1,4 @@
-"""What is said of a service, as values: `pengine.explain.services` makes them."""
+"""Data types for the availability of a service, as computed by `pengine.explain.services`."""
 
 from __future__ import annotations
 
@@ -7,26 +7,34 @@ from typing import Literal
 from msgspec import Struct
 
 State = Literal["runs", "troubled", "changing", "waits", "down", "unknown", "off"]
-"""It runs; runs, with something wrong; is being started, moved, restarted or stopped; waits for a fencing, a ticket or
-quorum; is down and needs somebody; nobody knows; is stopped on request."""
+"""The state of a service.
+
+- runs: running normally.
+- troubled: running, but with a problem.
+- changing: being started, moved, restarted or stopped.
+- waits: waiting for an event such as fencing, a ticket or quorum.
+- down: down until an administrator intervenes.
+- unknown: the cluster cannot determine the state.
+- off: stopped on request.
+"""
 STATES: tuple[State, ...] = ("runs", "troubled", "changing", "waits", "down", "unknown", "off")
 
 _TIMED_OUT, _NOT_RUNNING = 2, 7
 
 
 class ServicePart(Struct, frozen=True, array_like=True):
-    """A primitive that a service needs, with the nodes where it is as the service needs it."""
+    """A primitive that a service needs, and the nodes on which it is healthy in the required role."""
 
     name: str
     nodes: tuple[str, ...]
     promoted: bool
-    """It is needed in that role."""
+    """Whether the service needs the primitive in the Promoted role."""
     single: bool
-    """It must not run twice."""
+    """Whether the primitive may run on only one node at a time."""
     interval_ms: int
-    """Between two looks at it; 0: it is not watched."""
+    """The monitor interval, or 0 if the primitive is not monitored."""
     containers: tuple[str, ...] = ()
-    """For a bundle without a primitive, whose id is `name`: its containers. Any one of them serves the part."""
+    """The containers of the bundle `name`, if it has no primitive. One running container is sufficient."""
 
     @property
     def primitives(self) -> tuple[str, ...]:
@@ -35,41 +43,47 @@ class ServicePart(Struct, frozen=True, array_like=True):
 
 
 class Service(Struct, frozen=True):
-    """One service. It is served where each of its parts is somewhere. Times are seconds since the epoch."""
+    """The availability of a service, which is up if each of its parts runs on some node.
+
+    Times are in seconds since the epoch.
+    """
 
     name: str
     state: State
     is_served: bool
-    """As far as the cluster knows; never where nobody knows."""
+    """Whether the service is known to be up. False if its state is unknown."""
     text: str
-    """What follows its name in a sentence: `is down, and is being started on n2`."""
+    """A description to follow the service's name, such as "is down and is being started on n2"."""
     resources: tuple[str, ...]
-    """The outermost ones that it is made of."""
+    """The ids of the top-level resources that make up the service."""
     parts: tuple[ServicePart, ...] = ()
     cause: str = ""
-    """Why it is not plainly running, as far as the status tells."""
+    """Why the service is not running normally, if the status shows a reason."""
     since: int = 0
-    """Since when it is not served; 0: it is, or that is not known."""
+    """When the outage began, or 0 if the service is up or the time is unknown."""
     well_at: int = 0
-    """When its monitors had all found it well, at the earliest; 0: not known."""
+    """A time at or after which each monitored part last passed its monitor, or 0 if unknown."""
     targets: tuple[str, ...] = ()
-    """Where it is being brought up."""
+    """The nodes on which the service is being started or promoted."""
     awaited: tuple[str, ...] = ()
-    """The nodes whose fencing it waits for."""
+    """The nodes that must be fenced before the service can be recovered."""
     is_found_down: bool = False
-    """Agents have said that a part of it runs nowhere. Without that it may serve although it does not count as served:
-    its stop is under way, its node is lost, or nobody has looked yet."""
+    """Whether agents have confirmed that a required part runs on no node.
+
+    Otherwise the service may still be up although `is_served` is false, for example during a stop, on a lost node, or
+    before a probe.
+    """
     connecting: tuple[str, ...] = ()
-    """The remote nodes whose connection it waits for."""
+    """The remote nodes whose connections the service is waiting for."""
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """Where it is served."""
+        """The nodes that run the service. Empty if it is not up."""
         return tuple(dict.fromkeys(node for part in self.parts for node in part.nodes)) if self.is_served else ()
 
 
 def failure_words(reason: str, rc: int, status: int) -> str:
-    """Return why an operation failed: in the words of its agent, where it had any."""
+    """Describe why an operation failed, using the agent's exit reason if there is one."""
     if reason:
         return reason
     if status == _TIMED_OUT:

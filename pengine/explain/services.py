@@ -1,7 +1,7 @@
-"""Whether each service is served: the one answer that shell, tools, console, metrics, alerts and incidents give.
+"""Determine whether each service is up. The shell, tools, console, metrics, alerts and incidents all use this result.
 
-A service is what people call by one name: an outermost resource, or an address with what has to be with it. The answer
-depends on the document and the time alone, so all who have the same version of it say the same.
+A service is a top-level resource, or a virtual IP together with the resources that must be colocated with it. The
+result depends only on the CIB and the time, so all callers with the same CIB version agree.
 """
 
 from __future__ import annotations
@@ -38,10 +38,10 @@ Decided = Callable[[], tuple[Cluster, Graph]]
 
 
 def services(cluster: Cluster, decided: Decided, *, dated: bool = True) -> list[Service]:
-    """Return the services of a cluster that was read and not decided about, in the order of its resources.
+    """Return the state of each service, in resource order. The cluster must not have been scheduled yet.
 
-    `decided` is asked only where a service does not plainly run, and may then decide about this very cluster. Without
-    `dated` it is left out when they were well, which takes a look into each history.
+    `decided` is called only if a service is down, and may run the scheduler on this same cluster object. If `dated` is
+    false, `Service.well_at` is not computed, which avoids reading every operation history.
     """
     failures: dict[str, list[FailedOperation]] = {}
     for failed in cluster.failed_operations:
@@ -57,7 +57,7 @@ def services(cluster: Cluster, decided: Decided, *, dated: bool = True) -> list[
 
 
 def _together(cluster: Cluster) -> Iterator[list[Resource]]:
-    """The outermost resources of each service, the one that gives the name first."""
+    """Yield the top-level resources of each service. The first resource gives the service its name."""
     tops = {top.id: top for top in cluster.resources if _is_for_clients(top)}
     hanging: dict[str, list[Resource]] = {}
     taken: set[str] = set()
@@ -73,7 +73,7 @@ def _together(cluster: Cluster) -> Iterator[list[Resource]]:
 
 
 def _tied(constraint: ColocationDefinition) -> list[str]:
-    """The resources that a colocation wants on one node, whatever it takes."""
+    """Return the resources that a mandatory colocation places on the same node."""
     if score_or(constraint.score or "0") < INFINITY or constraint.node_attribute not in (None, "#uname"):
         return []
     in_sets = (name for each in constraint.sets for name in each.members)
@@ -111,7 +111,7 @@ def _part_name(primitive: Resource) -> str:
 
 
 def _wanted(cluster: Cluster, resources: Iterable[Resource]) -> list[Resource]:
-    """The primitives that are to run."""
+    """Return the primitives in these resources that are configured to run."""
     if cluster.options.stop_all_resources:
         return []
     primitives = (each for top in resources for each in _primitives(top))
@@ -124,7 +124,7 @@ def _needs_promotion(primitive: Resource) -> bool:
 
 
 class _Found:
-    """What the status says of one service. `down` means no more than that it is not served."""
+    """Derives a service's state from the status section alone. At this stage, `down` covers every kind of outage."""
 
     def __init__(self, cluster: Cluster, resources: list[Resource], failures: dict[str, list[FailedOperation]]) -> None:
         self._cluster = cluster
@@ -133,7 +133,7 @@ class _Found:
         self._failures = failures
 
     def service(self, *, dated: bool) -> Service:
-        """All that can be said without a decision."""
+        """Return the service's state, as far as it can be determined without a scheduler run."""
         parts = self._parts()
         is_served = bool(parts) and all(part.nodes for part in parts)
         plain = Service(self._resources[0].id, "runs", is_served, "", tuple(each.id for each in self._resources), parts)
@@ -158,7 +158,7 @@ class _Found:
 
     @cached_property
     def _sound(self) -> list[tuple[Resource, Node]]:
-        """The primitives that do their work, each with its node. An instance of a group does so as a whole."""
+        """The healthy primitives and their nodes. An instance of a cloned group needs all members to be healthy."""
         places = [(each, node) for each in self._wanted for node in _sound_nodes(each)]
         if self._resources[0].kind != CLONE:
             return places
@@ -184,7 +184,7 @@ class _Found:
         )
 
     def _runs_nowhere(self, name: str) -> bool:
-        """Whether every node that may run something has said that of a part, and none is at it."""
+        """Return whether a part is known to be stopped on every node that could run it, with no start pending."""
         instances = [each for each in self._all if _part_name(each) == name]
         if any(each.found.running_on or each.found.start_pending for each in instances):
             return False
@@ -293,7 +293,7 @@ class _Found:
         return ()
 
     def _away_since(self, missing: set[str]) -> int:
-        """The first failure after it came up last, else the last thing that was done to what is missing."""
+        """Estimate when the outage began: at the first failure since the last start, or else at the last operation."""
         absent = {each.base_id: each for each in self._wanted if _part_name(each) in missing}
         absent |= {each.id: each for each in _containers(self._resources[0]) if not _sound_nodes(each)}
         failed = [each.entry for name in absent for each in self._failures.get(name, ())]
@@ -308,7 +308,7 @@ class _Found:
         ups = [entry for entry in done if entry.task in _BEGINNING and entry.status == DONE and not entry.rc]
         up = max((entry.last_change or 0 for entry in ups), default=0)
         last = max((entry.last_change or 0 for entry in done), default=0)
-        # A failure that nobody has cleaned up may be of another day.
+        # A failure that was never cleaned up may belong to an earlier outage.
         recent = [
             entry.last_change for entry in failed if entry.last_change and entry.last_change >= max(up, last - 60)
         ]
@@ -325,7 +325,11 @@ class _Found:
         )
 
     def _well_at(self) -> int:
-        """Monitors run on the grid that begins with the first, and one that is past its time limit would be known."""
+        """Estimate the latest time by which all monitored parts were still confirmed healthy.
+
+        Monitors repeat at fixed intervals from their first run, and a monitor that exceeded its timeout would have been
+        recorded.
+        """
         newest: dict[str, int] = {}
         for each, node in self._sound:
             for entry in self._entries(each, node):
@@ -364,7 +368,7 @@ def _lacks_quorum(cluster: Cluster) -> bool:
 
 
 class _Outlook:
-    """What a decision does about services that are not served."""
+    """Determines from a transition how the cluster will recover the services that are down."""
 
     def __init__(self, cluster: Cluster, graph: Graph) -> None:
         self._cluster = cluster
@@ -373,7 +377,7 @@ class _Outlook:
         self._unclean = tuple(node.name for node in cluster.nodes if node.unclean and cluster.options.fencing_enabled)
 
     def of(self, service: Service) -> Service:
-        """Return the service with its state: it is being started, it waits, or it stays down."""
+        """Return the service with its refined state: being started, waiting, or staying down."""
         found = self._with_state(service)
         # A failure that neither began this outage nor prevents the start is not its cause.
         return found if found.since or found.state == "down" else replace(found, cause="")
@@ -423,7 +427,7 @@ class _Outlook:
         return [node.name for node in self._cluster.nodes if is_connecting(node)]
 
     def _unasked(self, absent: list[Resource]) -> tuple[str, ...]:
-        """The nodes that may have all that is missing: they are still to be probed, or can't be yet."""
+        """Return the nodes that may be running all the missing parts, because they have not been probed yet."""
         nodes = [node for node in self._cluster.nodes if node.online or node.pending]
         for each in absent:
             probes = (action for action in each.work.actions_by_task.get("monitor", ()) if not action.interval_ms)
@@ -433,7 +437,7 @@ class _Outlook:
         return _once(node.name for node in nodes)
 
     def _coming(self, primitive: Resource) -> Action | None:
-        """The action that brings it up, be it one that is under way."""
+        """Return the scheduled or pending action that starts or promotes a primitive, or None."""
         task = "promote" if _needs_promotion(primitive) else "start"
         found = primitive.found
         is_begun = found.start_pending if task == "start" else found.pending_task == task
@@ -452,7 +456,7 @@ class _Outlook:
         return "restarted on" if before else "started on"
 
     def _ticket(self, resource: Resource, seen: set[str]) -> str:
-        """The ticket that is missing for it, or for what it has to be with or after."""
+        """Return a ticket that the resource or one of its dependencies lacks, or ""."""
         seen.add(resource.id)
         for constraint in tickets_of(resource):
             granted, standby = self._cluster.tickets.get(constraint.ticket, (False, False))
@@ -468,7 +472,7 @@ class _Outlook:
 
 
 def _reached(graph: Graph) -> set[int]:
-    """The ids of the actions whose turn will come: not of those that wait for each other, or for what nobody does."""
+    """Return the ids of the actions that can eventually run, excluding those blocked by a loop or a missing input."""
     waiting: dict[int, list[int]] = {}
     lacking: dict[int, int] = {}
     for synapse in graph.synapses:

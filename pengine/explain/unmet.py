@@ -1,4 +1,7 @@
-"""Says in words what should run and can't, and why."""
+"""Notices about resources that should run but cannot.
+
+Each notice begins with the resource id, by which released versions match it to a resource.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from pengine.vocabulary import (
 
 
 def unmet_reasons(cluster: Cluster) -> Notices:
-    """Return a sentence for each resource that should be active and will not be."""
+    """Return a notice for each resource that is blocked, or that should be active but cannot start."""
     sentences: Notices = {}
     for resource in cluster.resources:
         _collect(cluster, resource, sentences)
@@ -31,7 +34,7 @@ def _collect(cluster: Cluster, resource: Resource, sentences: Notices) -> None:
     for child in resource.children:
         _collect(cluster, child, sentences)
     if resource.kind != PRIMITIVE or resource.removed or resource.not_run:
-        return  # of what is not run that is told already
+        return  # unsupported resources already have a notice
     if resource.found.blocked:
         sentences[f"{resource.id} {_why_blocked(cluster, resource)}"] = state_topic(resource.id)
         return
@@ -52,7 +55,7 @@ def _collect(cluster: Cluster, resource: Resource, sentences: Notices) -> None:
 
 
 def _why_blocked(cluster: Cluster, resource: Resource) -> str:
-    """Return why nobody may touch a resource: a lost ticket, too many copies of it, or a failure."""
+    """Describe why a resource is blocked: it lost a ticket, is active on several nodes, or has failed."""
     ticket = lost_and_frozen(cluster, resource)
     if ticket is not None:
         return f"is left alone: ticket {ticket.ticket} was lost, and constraint {ticket.id} says to freeze it then"
@@ -63,7 +66,7 @@ def _why_blocked(cluster: Cluster, resource: Resource) -> str:
 
 
 def _partner_not_run(resource: Resource, seen: set[str]) -> str:
-    """Return what keeps a resource from running because there is no runner for it; empty where nothing does so."""
+    """Return a mandatory colocation primary that cannot run because of an unsupported agent class, or ""."""
     seen.add(resource.id)
     for colocation in this_with_colocations(resource):
         partner = colocation.primary
@@ -79,5 +82,5 @@ def _is_not_run(resource: Resource) -> bool:
 
 
 def _is_surplus(resource: Resource) -> bool:
-    """Say whether it is part of a clone with more instances than there are nodes for them."""
+    """Return whether a resource is part of a clone, which may have more instances than there are usable nodes."""
     return resource.top() is not resource and resource.top().settings.clone_max > 0

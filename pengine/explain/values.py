@@ -1,7 +1,6 @@
-"""What there is to say about a decision, as values: who reads it, and in which words, is decided elsewhere.
+"""Data types for explanations of the scheduler's results.
 
-`pengine.explain.resource` makes an `Explanation` of a resource, `manage.simulation.explanation` words of it. Every
-value is plain data.
+`pengine.explain.resource` builds an `Explanation`, and `manage.simulation.explanation` renders it as text.
 """
 
 from __future__ import annotations
@@ -17,12 +16,11 @@ FAILURE_KINDS = (
 
 
 class Reason(msgspec.Struct):
-    """One reason, told by its kind.
+    """A reason for a placement or an action, identified by `kind`.
 
-    Each kind has its words, and what would change it, in `manage.simulation.explanation_words`.
-
-    `subject` is the other resource, ticket or node that it is about, `constraint` the id of the constraint or of the
-    recorded operation, `detail` what else belongs to it (places, numbers), `node` the node that it concerns.
+    `manage.simulation.explanation_words` has the text and the remedy for each kind. `subject` is the related resource,
+    ticket or node. `constraint` is the id of a constraint or history entry. `detail` holds other data such as scores,
+    and `node` is the node that the reason applies to.
     """
 
     kind: str
@@ -31,14 +29,14 @@ class Reason(msgspec.Struct):
     detail: str = ""
     node: str = ""
     said: str = ""
-    """What an agent said."""
+    """The agent's exit reason."""
 
 
 class NodeScore(msgspec.Struct):
-    """A resource seen from one node: what its score is made of, and what keeps it from there.
+    """A resource's score on one node, with its breakdown and any reasons why the node is ineligible.
 
-    `score` is None where the resource has no entry for the node at all. With `obstacles` the node can't be used.
-    `contributions` are those that counted, in the order in which they were added.
+    `score` is None if the node is not among the resource's allowed nodes. A node with `obstacles` cannot be used.
+    `contributions` lists the effective score changes in the order in which they were applied.
     """
 
     node: str
@@ -48,11 +46,11 @@ class NodeScore(msgspec.Struct):
     obstacles: list[Reason] = []
     contributions: list[Contribution] = []
     against: Reason | None = None
-    """For a node that could be used and is not: why another one was chosen."""
+    """Why another node was chosen, if this node was eligible."""
 
 
 class ActionWait(msgspec.Struct):
-    """What an action waits for: another action, and the relation that makes it wait."""
+    """An action that another action waits for, and the reason for that ordering."""
 
     relation: Reason
     task: str
@@ -62,7 +60,7 @@ class ActionWait(msgspec.Struct):
 
 
 class ActionView(msgspec.Struct):
-    """An action: why it exists, what it waits for, and, where it can't be done, why that is so."""
+    """The explanation of an action: why it was scheduled, its prerequisites, and why it is unrunnable if it is."""
 
     task: str
     resource: str
@@ -71,15 +69,14 @@ class ActionView(msgspec.Struct):
     why: Reason
     waits: list[ActionWait] = []
     impossible: list[Reason] = []
-    """From the action itself to what is at the bottom of it; empty where it is done."""
+    """The chain of blockers, ending with the root cause. Empty if the action is in the graph."""
 
 
 class PartView(msgspec.Struct):
-    """A primitive, or an instance of one.
+    """The explanation for one primitive or clone instance.
 
-    `verdict` says what becomes of it: stays, starts, moves, migrates, restarts, recovers, reloads, promotes, demotes,
-    stops, stopped, waits (it has a node but can't start), kept (nobody manages it). `causes` say why, the decisive one
-    first.
+    `verdict` is one of: stays, starts, moves, migrates, restarts, recovers, reloads, promotes, demotes, stops, stopped,
+    waits (assigned but unable to start) and kept (unmanaged). `causes` lists the reasons, the decisive one first.
     """
 
     id: str
@@ -92,11 +89,11 @@ class PartView(msgspec.Struct):
     actions: list[ActionView]
     promotion: Reason | None = None
     ignored: list[str] = []
-    """Colocations without effect, because they would have left no node."""
+    """The colocations that were ignored because they would have excluded every node."""
 
     @property
     def destination(self) -> str | None:
-        """The node on which it runs after the transition, if any."""
+        """The node on which the primitive runs after the transition, if any."""
         if self.verdict == "kept":
             return self.current[0] if self.current else None
         return None if self.verdict in ("stops", "stopped", "waits") else self.target
@@ -108,14 +105,14 @@ class PartView(msgspec.Struct):
 
 
 class Explanation(msgspec.Struct):
-    """All that there is to say about a resource. `node` is the one that was asked about, if one was."""
+    """The complete explanation for a resource. `node` is set if the query was limited to one node."""
 
     id: str
     kind: str
     node: str | None
     parts: list[PartView]
     actions: list[ActionView]
-    """Those of a group, clone or bundle itself."""
+    """The pseudo-actions of the group, clone or bundle itself."""
 
     @property
     def decisive_part(self) -> PartView:

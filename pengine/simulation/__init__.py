@@ -1,1 +1,1 @@
-"""Carrying out a transition on paper: what would happen, and what the status would say then."""
+"""Simulate the execution of a transition and compute the resulting cluster status."""

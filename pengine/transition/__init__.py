@@ -1,4 +1,4 @@
-"""How to get there: actions, what waits for what, and the graph that the controller carries out.
+"""The third scheduler stage: create actions, order them, and build the transition graph.
 
-The third stage. It reads places and roles and creates actions and orderings; it moves nothing to another node.
+This stage reads the assigned nodes and roles. It never moves a resource to another node.
 """

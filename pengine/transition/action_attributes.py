@@ -1,4 +1,4 @@
-"""Describes an action as the controller needs it: keys, places, parameters and settings."""
+"""Convert a scheduled action to its graph form, with the keys, nodes and attributes that the controller needs."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ MAINTENANCE_TASK = "maintenance_nodes"
 
 
 def maintenance_changes(cluster: Cluster) -> list[tuple[str, str]]:
-    """Return (node id, "1" or "0") of remote and guest nodes whose maintenance is not as last recorded."""
+    """Return (node id, "1" or "0") for each remote or guest node whose maintenance state has changed."""
     changes: list[tuple[str, str]] = []
     for node in cluster.nodes:
         if not node.is_remote_kind or not node.history_unpacked:
-            continue  # nothing is known of a node that can't be reached
+            continue  # the state of an unreachable node is unknown
         recorded = node.status_attributes.get("node_in_maintenance", "0") not in ("", "0")
         if node.maintenance != recorded:
             changes.append((node.id, "1" if node.maintenance else "0"))
@@ -43,7 +43,7 @@ def maintenance_changes(cluster: Cluster) -> list[tuple[str, str]]:
 
 
 def describe_action(cluster: Cluster, action: Action) -> graph.Action:
-    """Return the action as it stands in the graph."""
+    """Return the representation of an action in the transition graph."""
     pseudo = bool(action.flags & PSEUDO)
     if action.task == "stonith":
         kind = graph.PSEUDO_EVENT if pseudo else graph.CRM_EVENT
@@ -152,7 +152,7 @@ def _add_attributes(cluster: Cluster, described: graph.Action, action: Action, m
         _add_guest_meta(attributes, resource, action)
         if cluster.state.as_run:
             _add_bundle_meta(attributes, resource)
-    # Other names, such as those that begin with a digit, can't be attributes in the graph.
+    # Names that are not valid in XML, such as those that begin with a digit, cannot be attributes in the graph.
     elsewhere = [name for name in attributes if not (name.isidentifier() or is_name(name))]
     if elsewhere:
         described.parameters = [(name, attributes.pop(name)) for name in sorted(elsewhere)]
@@ -233,7 +233,7 @@ def _downed(cluster: Cluster, action: Action) -> list[str] | None:
     if action.task == "stonith" and node is not None:
         if action.meta.get("stonith_action") not in ("off", "reboot"):
             return None
-        # Which guests are there is told by the connections that are active on the node, in the order found.
+        # Fencing also takes down the guest nodes whose connections are active on the target.
         guests = [
             cluster.node_by_name[active.id.lower()].id
             for active in node.running

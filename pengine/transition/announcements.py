@@ -1,9 +1,10 @@
-"""A live migration is announced on its target before it begins.
+"""Record each live migration on its target node before the migration begins.
 
-`migrate_to` runs on the source and changes the target, whose history and executor know nothing of that. So a cluster
-first probes the resource on the target, with the names of both nodes. From then on the target's own history says that
-the resource may arrive, whatever becomes of the source, of its history and of the DC, until the next operation there
-(`pengine.status.migration_history`). It is an ordinary probe, which members of every release carry out and keep.
+`migrate_to` runs on the source but changes the target, without the target's executor or history knowing. The cluster
+therefore first runs a probe on the target that names both nodes. Until the next operation there, the target's history
+shows that the resource may arrive, even if the source, its history or the DC is lost. See
+`pengine.status.migration_history`. The announcement is an ordinary probe, so nodes of every release execute and record
+it.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ _OF_ARRIVAL_ALONE = ("CRM_meta_on_fail", "CRM_meta_start_delay", "CRM_meta_recor
 
 
 def with_announcements(graph: Graph) -> Graph:
-    """Return the graph with such a probe before each `migrate_to`."""
+    """Return the graph with a probe on the migration target inserted before each `migrate_to`."""
     actions = [action for synapse in graph.synapses for action in synapse.actions]
     if not any(action.task == "migrate_to" for action in actions):
         return graph
@@ -43,7 +44,10 @@ def with_announcements(graph: Graph) -> Graph:
 
 
 def with_early_looks(graph: Graph, cluster: Cluster) -> Graph:
-    """Return the graph in which a stop or a probe says so if the resource may arrive after it, as without quorum."""
+    """Return the graph with `MAY_ARRIVE_FROM` set on stops and probes that a live migration may still follow.
+
+    This happens if the source cannot be fenced, for example without quorum.
+    """
     sources = {
         (resource.id, target.name): source
         for resource, source, target in cluster.possible_arrivals
@@ -65,11 +69,11 @@ def with_early_looks(graph: Graph, cluster: Cluster) -> Graph:
 
 
 def _hosts_out_of_reach(cluster: Cluster) -> dict[str, str]:
-    """Return for each guest a node that may have it, and that will be fenced but can't be now."""
+    """Return, for each migratable resource, a lost node that may be running it and cannot be fenced yet."""
     if not cluster.options.fencing_enabled:
         return {}
     lost = [node for node in cluster.nodes if may_be_sending(cluster, node.name_lower)]
-    lost.sort(key=lambda node: not node.is_remote_kind)  # the last one is named, and a member stays lost for longer
+    lost.sort(key=lambda node: not node.is_remote_kind)  # the last one is used, and cluster nodes stay lost longer
     guests = [each for each in cluster.by_id.values() if each.kind == PRIMITIVE] if lost else []
     return {each.id: node.name_lower for node in lost for each in guests if may_have_guest(node, each)}
 
@@ -98,7 +102,7 @@ def with_migration_sources(graph: Graph, cluster: Cluster) -> Graph:
 
 
 def _remote_sources(cluster: Cluster, resource: Resource) -> list[str]:
-    """Return the remote and guest nodes that may be sending a resource."""
+    """Return the remote and guest nodes that may be the source of a live migration of the resource."""
     probes = resource.work.actions_by_key.get(operation_key(resource.id, "monitor"), ())
     hosts = (*resource.found.running_on, *(probe.node for probe in probes))
     nodes = [
@@ -109,7 +113,7 @@ def _remote_sources(cluster: Cluster, resource: Resource) -> list[str]:
 
 
 def _name(action: Action) -> str:
-    """Return the resource of an action; instances of a clone differ in it."""
+    """Return the id of an action's resource, including the instance number for a clone."""
     return "" if action.resource is None else action.resource.long_id or action.resource.id
 
 
