@@ -162,8 +162,9 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
 def _note_missing_fencing(cluster: Cluster) -> None:
     if cluster.options.fencing_enabled and not cluster.fence_device_exists and cluster.resources:
         cluster.note(
-            "no resource is started or stopped: fencing is enabled (fencing-enabled, stonith-enabled) but no "
-            "fence device is configured; define one, or disable fencing knowing that shared data are then at risk"
+            "no resource can be started or stopped: fencing is enabled (fencing-enabled, "
+            "stonith-enabled) but no fence device is configured. Configure a device, or disable fencing "
+            "at the risk of corrupting shared data"
         )
 
 

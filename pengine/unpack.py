@@ -161,7 +161,7 @@ def _present_form(root: ChangeableElement) -> tuple[Element, tuple[str, ...]]:
     form = present_form.present_form(root)
     told = [report.at(0).sentence() for report in form.changes]
     if told:
-        told.append("'crm configure upgrade' stores the configuration without what has no effect any more")
+        told.append("run 'crm configure upgrade' to remove the obsolete settings from the stored configuration")
     return form.root, tuple(told)
 
 

@@ -127,7 +127,7 @@ def decode_request(data: bytes) -> WorkerRequest:
     try:
         return _decode_request(data)
     except msgspec.MsgspecError as error:
-        raise WireError(f"not a request to the policy engine: {error}") from error
+        raise WireError(f"invalid scheduler request: {error}") from error
 
 
 def encode_reply(message: WorkerReply) -> bytes:
@@ -140,7 +140,7 @@ def decode_reply(data: bytes) -> WorkerReply:
     try:
         return _decode_reply(data)
     except msgspec.MsgspecError as error:
-        raise WireError(f"not an answer of the policy engine: {error}") from error
+        raise WireError(f"invalid scheduler reply: {error}") from error
 
 
 def encode_graph(graph: Graph) -> bytes:

@@ -47,7 +47,7 @@ class Worker:
         self._as_run = as_run
         self._document: LiveDocument | None = None
         self._decisions = SuccessiveDecisions()
-        self._broken = "no document has been loaded"
+        self._broken = "no CIB has been loaded"
         self._unseen: deque[wire.ApplyPatch] = deque(maxlen=UNSEEN_MAX)
         self._results = ResultReader()
         self._timeline = Timeline()
@@ -112,11 +112,11 @@ class Worker:
     def _load(self, data: bytes) -> None:
         self._let_go()
         try:
-            document = LiveDocument(Document.from_bytes(data, "the document"), self._zone, as_run=self._as_run)
+            document = LiveDocument(Document.from_bytes(data, "the CIB"), self._zone, as_run=self._as_run)
             document.state()
             self._document = document
         except CibError as error:
-            self._broken = f"the document can't be used: {error}"
+            self._broken = f"cannot load the CIB: {error}"
 
     def _apply(self, patch: Patch) -> None:
         if self._document is None:
@@ -127,7 +127,7 @@ class Worker:
                 self._document.take(patch)
         except CibError as error:
             self._let_go()
-            self._broken = f"a patch can't be applied: {error}"
+            self._broken = f"cannot apply a CIB patch: {error}"
 
     def _schedule(self, request: wire.Schedule) -> wire.WorkerReply:
         if self._document is not None and (difference := self._difference(self._document, request)):
@@ -138,7 +138,7 @@ class Worker:
         try:
             outcome = self._decisions.decide(self._document.state(), request.now)
         except CibError as error:
-            return wire.Refused(request.request, f"nothing can be decided: {error}", is_invalid=True)
+            return wire.Refused(request.request, f"cannot schedule this configuration: {error}", is_invalid=True)
         # The controller does not need the details of inputs that are not in the graph.
         graph = msgspec.structs.replace(outcome.graph, outside=())
         graph = with_announcements(beside(graph, outcome.cluster, self._decisions.components, request.busy))
@@ -168,9 +168,9 @@ class Worker:
         """
         ours, theirs = document.version, CibVersion(*request.version)
         if ours < theirs:
-            return f"the document is at version {ours}, the decision is wanted for {theirs}"
+            return f"the scheduler has CIB version {ours}, but version {theirs} was requested"
         if not request.configuration or ours.configuration != theirs.configuration:
             return ""
         if document.configuration_changed and document.configuration_digest() != request.configuration:
-            return f"the configuration at version {ours} is another one than the asker's"
+            return f"the scheduler's configuration at version {ours} differs from the controller's"
         return ""

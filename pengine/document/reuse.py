@@ -186,7 +186,7 @@ class PartCache(Generic[T]):
 
 
 def _closed(element: Element) -> NoReturn:
-    raise AssertionError(f"nothing is read of a document that was let go: {element.tag!s}")
+    raise AssertionError(f"cannot read element {element.tag!s}: the document is closed")
 
 
 def reader(changes: ElementChanges | None, read: Callable[[Element], T]) -> Callable[[Element], T]:

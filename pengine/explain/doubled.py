@@ -11,17 +11,17 @@ from pengine.status.resource_state import is_multiply_active
 from pengine.vocabulary import STOP_ONLY, STOP_START, STOP_UNEXPECTED
 
 _FOLLOWS = {
-    STOP_START: "it is stopped on all of them, and then started once (multiple-active=stop_start)",
-    STOP_ONLY: "it is stopped on all of them, and stays so (multiple-active=stop_only)",
-    STOP_UNEXPECTED: "it is stopped wherever it is not to run (multiple-active=stop_unexpected)",
+    STOP_START: "it will be stopped on all of them and then started on one node (multiple-active=stop_start)",
+    STOP_ONLY: "it will be stopped on all of them and left stopped (multiple-active=stop_only)",
+    STOP_UNEXPECTED: "it will be stopped everywhere except on its assigned node (multiple-active=stop_unexpected)",
 }
 
 
 def doubled_plans(cluster: Cluster) -> Notices:
     """Return a notice for each multiply active resource that is being recovered. See also `unmet_reasons`."""
     return {
-        f"{resource.id} counts as active on {', '.join(_place(cluster, resource, node) for node in nodes)}: "
-        f"{follows}": state_topic(resource.id)
+        f"{resource.id} is considered active on "
+        f"{', '.join(_place(cluster, resource, node) for node in nodes)}: {follows}": state_topic(resource.id)
         for resource in _doubled(cluster.resources)
         if (follows := _FOLLOWS.get(resource.settings.multiple_active)) and (nodes := resource.found.running_on)
     }
@@ -42,7 +42,7 @@ def _place(cluster: Cluster, resource: Resource, node: Node) -> str:
         if (failed.resource_id, failed.node, entry.task, entry.interval_ms) != (resource.id, node, "monitor", 0):
             continue
         if entry.status == TIMED_OUT:
-            return f"{node.name} (its probe there had no answer in time)"
+            return f"{node.name} (probe timed out)"
         if entry.status != DONE or entry.rc not in (RC_OK, RC_PROMOTED):
-            return f"{node.name} (its probe there failed)"
+            return f"{node.name} (probe failed)"
     return node.name

@@ -87,5 +87,5 @@ def failure_words(reason: str, rc: int, status: int) -> str:
     if reason:
         return reason
     if status == _TIMED_OUT:
-        return "it did not end in time"
-    return "it does not run" if rc == _NOT_RUNNING else f"exit code {rc}"
+        return "timed out"
+    return "not running" if rc == _NOT_RUNNING else f"exit code {rc}"

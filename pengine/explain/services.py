@@ -138,10 +138,12 @@ class _Found:
         is_served = bool(parts) and all(part.nodes for part in parts)
         plain = Service(self._resources[0].id, "runs", is_served, "", tuple(each.id for each in self._resources), parts)
         if why := self._why_unknown(is_served=is_served):
-            return replace(plain, state="unknown", is_served=False, text="may run or not", cause=why)
+            return replace(plain, state="unknown", is_served=False, text="is in an unknown state", cause=why)
         if unconnected := self._unconnected_hosts(is_served=is_served):
-            unknown = replace(plain, state="unknown", is_served=False, text="may run or not", connecting=unconnected)
-            return replace(unknown, cause=f"no member is connected to remote node {_listed(unconnected)}")
+            unknown = replace(
+                plain, state="unknown", is_served=False, text="is in an unknown state", connecting=unconnected
+            )
+            return replace(unknown, cause=f"no cluster node is connected to remote node {_listed(unconnected)}")
         if not parts:
             return self._switched_off(plain)
         if not is_served:
@@ -194,29 +196,32 @@ class _Found:
     def _why_unknown(self, *, is_served: bool) -> str:
         cluster = self._cluster
         if cluster.options.maintenance_mode:
-            return "the cluster is in maintenance, and nobody watches"
+            return "the cluster is in maintenance mode, so resources are not monitored"
         if is_served and any(not each.maintenance for each, _ in self._sound) and self._resources[0].kind >= CLONE:
             return ""
         for each in self._all:
             if each.maintenance:
                 node = next((node for node in each.found.running_on if node.maintenance), None)
-                return f"{node.name if node is not None else each.base_id} is in maintenance, and nobody watches"
+                return (
+                    f"{node.name if node is not None else each.base_id} is in maintenance mode, so "
+                    "monitoring is suspended"
+                )
         if is_served or not self._wanted:
             return ""
         if cluster.dc is None and not any(node.online for node in cluster.nodes):
-            return "no node has told what runs"
+            return "no node has reported its resources yet"
         names = {each.base_id for each in self._wanted}
         for node in cluster.nodes:
             if OTHER_MANAGER in node.attributes:
                 return f"another cluster manager still runs on {node.name}"
             left = re.findall(r"(?:^|[ ,])([^ ,=:]+)", node.attributes.get(LEFT_RUNNING, ""))
             if not node.online and names.intersection(left):
-                return f"{node.name} left it running when it stopped, and nobody watches"
+                return f"the cluster software on {node.name} stopped and left the service running unmonitored"
         lost = [
             node.name for node in cluster.nodes if (node.is_missing if node.is_remote_kind else node.may_go_on_unseen)
         ]
         if lost and _lacks_quorum(cluster):
-            return f"there is no quorum here, and {_listed(lost)} may go on without this part of the cluster"
+            return f"this partition has no quorum, and {_listed(lost)} may be running resources in another partition"
         return ""
 
     def _unconnected_hosts(self, *, is_served: bool) -> tuple[str, ...]:
@@ -240,13 +245,15 @@ class _Found:
         if not active:
             return replace(plain, state="off", text="is stopped on request")
         if any(each.found.blocked or not each.managed for each in active):
-            return replace(plain, state="off", text=f"is to be stopped, and is not on {nodes}", cause=self._trouble())
-        return replace(plain, state="off", text=f"is being stopped on {nodes}, on request")
+            return replace(
+                plain, state="off", text=f"should be stopped but is still active on {nodes}", cause=self._trouble()
+            )
+        return replace(plain, state="off", text=f"is being stopped on {nodes} as requested")
 
     def _running(self, plain: Service) -> Service:
         text = f"runs on {_listed(plain.nodes)}"
         if why := self._why_leaving():
-            return replace(plain, state="changing", text=f"{text}, and is being moved or stopped", cause=why)
+            return replace(plain, state="changing", text=f"{text} and is being moved or stopped", cause=why)
         why = self._trouble()
         return replace(plain, state="troubled" if why else "runs", text=text, cause=why)
 
@@ -267,7 +274,7 @@ class _Found:
         if failure := self._newest_failure():
             return failure
         alone = next((each for each in self._all if each.found.running_on and not each.managed), None)
-        return f"{alone.base_id} is not managed, and would not be recovered" if alone is not None else ""
+        return f"{alone.base_id} is unmanaged and would not be recovered after a failure" if alone is not None else ""
 
     def _newest_failure(self, monitors_since: int = 0) -> str:
         """Describe the newest failure. A monitor that failed before `monitors_since` belongs to an earlier outage."""
@@ -392,28 +399,30 @@ class _Outlook:
         lost = _once(node.name for each in absent for node in each.found.running_on if node.name in self._unclean)
         if lost or (self._unclean and all(coming) and any(each.needs_fencing for each in absent)):
             awaited = lost or self._unclean
-            text = f"{'counts as' if lost else 'is'} down, and waits for the fencing of {_listed(awaited)}"
+            text = f"{'is considered' if lost else 'is'} down and is waiting for the fencing of {_listed(awaited)}"
             return replace(service, state="waits", text=text, awaited=awaited)
         unasked = () if service.cause or service.is_found_down else self._unasked(absent)
         if all(coming) and self._awaited_connections:
-            text = f"is down, and waits for the connection to remote node {_listed(self._awaited_connections)}"
+            text = f"is down and is waiting for the connection to remote node {_listed(self._awaited_connections)}"
             return replace(service, state="waits", text=text, connecting=tuple(self._awaited_connections))
         if all(coming):
             targets = _once(action.node.name for action in coming if action is not None and action.node is not None)
-            first = f"is being looked for on {_listed(unasked)}, and then" if unasked else "is down, and is being"
+            first = f"is being probed on {_listed(unasked)} and will then be" if unasked else "is down and is being"
             text = f"{first} {self._doing(absent, targets)} {_listed(targets)}"
             return replace(service, state="changing", text=text, targets=targets)
         if _lacks_quorum(self._cluster):
-            return replace(service, state="waits", text="is down, and waits for quorum")
+            return replace(service, state="waits", text="is down and is waiting for quorum")
         if held := [node.name for node in self._cluster.nodes if node.pending and node.name in unasked]:
-            text = f"counts as down, and waits until it can be looked for on {_listed(held)}"
+            text = f"is considered down until it can be probed on {_listed(held)}"
             return replace(service, state="waits", text=text)
         if ticket := next(filter(None, (self._ticket(each, set()) for each in absent)), ""):
-            return replace(service, state="waits", text=f"is down, and waits for ticket {ticket}")
+            return replace(service, state="waits", text=f"is down and is waiting for ticket {ticket}")
         if any(each.found.blocked and not is_blocked_by_copies(each) for each in absent):
-            return replace(service, text="is blocked, and needs somebody")
+            return replace(service, text="is blocked and needs attention")
         is_unpromoted = all(_needs_promotion(each) for each in absent) and any(each.found.running_on for each in absent)
-        return replace(service, text=f"is {'promoted nowhere' if is_unpromoted else 'down'}, and needs somebody")
+        return replace(
+            service, text=f"is {'not promoted on any node' if is_unpromoted else 'down'} and needs attention"
+        )
 
     @cached_property
     def _awaited_connections(self) -> list[str]:

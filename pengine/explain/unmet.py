@@ -43,26 +43,30 @@ def _collect(cluster: Cluster, resource: Resource, sentences: Notices) -> None:
     if resource.placement.assigned is None:
         if not cluster.options.stop_all_resources:
             partner = _partner_not_run(resource, set())
-            why = f"it must be with {partner}, which is not run" if partner else "no node is allowed and able to run it"
-            sentences[f"{resource.id} can't run: {why}"] = state_topic(resource.id)
+            why = (
+                f"it is colocated with {partner}, which needs an unsupported agent class"
+                if partner
+                else ("no available node is allowed to run it")
+            )
+            sentences[f"{resource.id} cannot run: {why}"] = state_topic(resource.id)
         return
     if resource.placement.next_role < STARTED or resource.placement.assigned in resource.found.running_on:
         return
     start = first_action(resource, "start", resource.placement.assigned)
     if start is not None and not start.flags & RUNNABLE:
-        why = start.reason or "its node can't run it now"
-        sentences[f"{resource.id} can't start on {resource.placement.assigned.name}: {why}"] = state_topic(resource.id)
+        why = start.reason or "the start is currently blocked"
+        sentences[f"{resource.id} cannot start on {resource.placement.assigned.name}: {why}"] = state_topic(resource.id)
 
 
 def _why_blocked(cluster: Cluster, resource: Resource) -> str:
     """Describe why a resource is blocked: it lost a ticket, is active on several nodes, or has failed."""
     ticket = lost_and_frozen(cluster, resource)
     if ticket is not None:
-        return f"is left alone: ticket {ticket.ticket} was lost, and constraint {ticket.id} says to freeze it then"
+        return f"is unmanaged because ticket {ticket.ticket} was lost and constraint {ticket.id} has loss-policy=freeze"
     if is_blocked_by_copies(resource):
         places = ", ".join(node.name for node in resource.found.running_on)
-        return f"is active on {places} at once: it is left alone until it is stopped by hand on all but one of them"
-    return "is blocked after a failure: it is left alone until it is cleaned up"
+        return f"is active on {places} at once and is blocked. Stop it manually on all but one of these nodes"
+    return f"is blocked after a failure. Fix the cause, then run 'crm resource cleanup {resource.base_id}'"
 
 
 def _partner_not_run(resource: Resource, seen: set[str]) -> str:
