@@ -1,7 +1,7 @@
-"""What is remembered of a component under a placement strategy, where all resources compete for room.
+"""Record the node capacity that skipped resources use under a utilization-based placement strategy.
 
-It can be left out only if it would have its nodes whenever its turn came, as long as they have room for it. Whether
-they have is seen in each run (`LeftOut.crowded`).
+A component can be skipped only if it would get the same nodes in any assignment order, provided that they have enough
+capacity. Each run checks that they do (`LeftOut.crowded`).
 """
 
 from __future__ import annotations
@@ -14,12 +14,14 @@ from pengine.vocabulary import CLONE, GROUP, PRIMITIVE
 
 
 def room_only_shrinks(cluster: Cluster) -> bool:
-    """Say whether no resource of a run adds to what its node has, so that what fits late has fitted earlier."""
+    """Return whether no resource has a negative utilization, so that free capacity only decreases during a run."""
     return all(value >= 0 for resource in cluster.by_id.values() for value in resource.utilization.values())
 
 
 def claiming(cluster: Cluster, members: list[Resource], places: list[Place]) -> list[LeftOutResource] | None:
-    """Return what stands for the outermost resources of a component that rests; None where it can't be left out."""
+    """Return placeholders that reserve capacity for a component's top-level resources, or None if it cannot
+    be skipped.
+    """
     primaries = _primaries(members)
     if primaries is None or any(one.id in cluster.asked_for_load or one.id in cluster.short_of_room for one in members):
         return None
@@ -34,7 +36,7 @@ def claiming(cluster: Cluster, members: list[Resource], places: list[Place]) -> 
                 for name, value in primitive.utilization.items():
                     there[name] = there.get(name, 0) + value
         standing = cluster.standings[resource.id]
-        # The node that a clone counts as being on is another one when an instance has gone.
+        # A clone's rank uses the score on its current node, and that node can change when an instance stops.
         if resource.kind == CLONE and any(standing.scores[index] != standing.here for index in taken):
             return None
         load_points = frozenset(cluster.load_points.get(resource.id, ()))
@@ -44,7 +46,7 @@ def claiming(cluster: Cluster, members: list[Resource], places: list[Place]) -> 
 
 
 def _primaries(members: list[Resource]) -> dict[str, str] | None:
-    """Return what each has to be with, where one chooses for all that follow it; None where their order may matter."""
+    """Return each resource's colocation primary, or None if the order of assignment could affect the placement."""
     primaries: dict[str, str] = {}
     for member in members:
         for resource in _below(member):

@@ -1,8 +1,7 @@
-"""Parts of the configuration that have nothing to do with each other.
+"""Partition the configuration into independent sets of resources.
 
-A *component* is a set of outermost resources (those that are in no other) that constraints tie together, directly or
-not. What is decided about one component depends on others only by the nodes: their state, and how many resources they
-have.
+A *component* is a set of top-level resources that constraints connect, directly or indirectly. Components affect each
+other only through the state and the load of the nodes.
 """
 
 from __future__ import annotations
@@ -15,40 +14,40 @@ from pengine.document.state import ClusterState, NameValueBlock, ResourceDefinit
 
 
 class Component:
-    """Outermost resources that are tied together, with the constraints that concern them, both as configured.
+    """A set of top-level resources that constraints connect, together with those constraints.
 
-    `steady`: what is configured here means the same on all nodes and at all times, and all names are known.
+    `steady` is true if the configuration is independent of time and node attributes, and all its references resolve.
     """
 
     __slots__ = ("constraints", "name", "primitives", "resources", "steady")
 
     def __init__(self, name: str) -> None:
         self.name = name
-        """The id of the first resource."""
+        """The id of the component's first resource."""
         self.resources: list[ResourceDefinition] = []
         self.primitives: set[str] = set()
-        """The ids of all primitives in them."""
+        """The ids of all primitives in the component."""
         self.constraints: list[ConstraintDefinition] = []
         self.steady = True
 
     def same_as(self, other: Component) -> bool:
-        """Say whether both consist of the very same definitions."""
+        """Return whether two components consist of identical definition objects."""
         return _same(self.resources, other.resources) and _same(self.constraints, other.constraints)
 
 
 class Components:
-    """All components of a configuration, and to which of them names belong.
+    """The partition of a configuration into connected components, with lookup by resource id.
 
-    `constraints` are all there are, in their order, with the names of their components (None: it may concern any
-    resource, or nothing that is configured). With `ambiguous` nothing can be said: an id stands for several things, or
-    something that changes with time may concern everything.
+    `constraints` lists all constraints in order, each with the name of its component. The name is None if the
+    constraint may match any resource or refers to no configured one. If `ambiguous` is true, the partition is unusable,
+    because an id is duplicated or a rule-based constraint may affect any resource.
     """
 
     __slots__ = ("_owner", "_root", "all", "ambiguous", "constraints", "positions")
 
     def __init__(self, state: ClusterState) -> None:
         self._owner: dict[str, str] = {}
-        """By the id of any resource that of the outermost one."""
+        """The id of the top-level resource for each resource id."""
         self._root: dict[str, str] = {}
         self.ambiguous = False
         self.constraints: list[tuple[ConstraintDefinition, str | None]] = []
@@ -69,12 +68,12 @@ class Components:
             self.constraints.append((constraint, self._place(constraint, owners)))
 
     def of(self, name: str) -> Component | None:
-        """Return the component that a resource, an instance or the history of one belongs to."""
+        """Return the component that contains a resource or clone instance, or None."""
         owner = self._owner.get(name) or self._owner.get(base_name(name))
         return self.all[self._find(owner)] if owner is not None else None
 
     def same_everywhere(self, other: Components) -> bool:
-        """Say whether the constraints that may concern any resource are the same."""
+        """Return whether both configurations have the same constraints outside any component, such as patterns."""
         return _same(
             [item for item, component in self.constraints if component is None],
             [item for item, component in other.constraints if component is None],
@@ -88,7 +87,7 @@ class Components:
             self._own(child, outermost)
 
     def _owners(self, state: ClusterState, constraint: ConstraintDefinition) -> list[str | None]:
-        """Return the outermost resources that a constraint names; None for what is not known."""
+        """Return the top-level resource for each id in a constraint, with None for an unknown id."""
         owners: list[str | None] = []
         for name in _names(constraint):
             if name not in self._owner and name in state.tags:
@@ -109,12 +108,12 @@ class Components:
         for name in names[1:]:
             one, other = self._find(names[0]), self._find(name)
             if one != other:
-                # The first one configured names the component.
+                # A component is named after its first resource in the configuration.
                 first, second = sorted((one, other), key=self.positions.__getitem__)
                 self._root[second] = first
 
     def _place(self, constraint: ConstraintDefinition, owners: list[str | None]) -> str | None:
-        """Give a constraint to its component and return the name of that."""
+        """Add a constraint to its component and return the component's name, or None if it has no component."""
         known = [owner for owner in owners if owner is not None]
         if not known:
             self.ambiguous = self.ambiguous or not constraint.is_plain

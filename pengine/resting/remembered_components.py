@@ -1,4 +1,4 @@
-"""What is remembered of components that rest, and what has to be so that they may be left out of a later decision."""
+"""Cache the resource components that need no actions, and decide when a later scheduler run may skip them."""
 
 from __future__ import annotations
 
@@ -19,16 +19,20 @@ from pengine.status.failcounts import expected_rc
 from pengine.vocabulary import CLONE, GROUP, PRIMITIVE
 
 FRAGILE, STURDY, EVERYWHERE, LOOSE = 0, 1, 2, 3
-"""What it means for a component that a node is gone. One on which it has nothing: anything (FRAGILE), or nothing (the
-others). One with one of the instances that a clone has on every node: this instance is simply no more, if that is so
-(EVERYWHERE), or can also go without the others (LOOSE)."""
+"""How a cached component is affected when a node becomes unavailable.
+
+- `FRAGILE`: it must always be rescheduled.
+- `STURDY`: it is unaffected unless it has a resource on that node.
+- `EVERYWHERE`: it is a clone with an instance on every node. It is unaffected if that node's instance needs no stop.
+- `LOOSE`: like `EVERYWHERE`, but the instance can also be stopped without rescheduling the others.
+"""
 
 
 _NONE: frozenset[int] = frozenset()
 
 
 class NodeFacts(msgspec.Struct):
-    """What a run knows of a node before anything is decided."""
+    """A snapshot of a node's state before resources are assigned."""
 
     index: int
     kind: str
@@ -45,28 +49,28 @@ class NodeFacts(msgspec.Struct):
 
     @classmethod
     def of(cls, node: Node) -> NodeFacts:
-        """Return what is known of the node now."""
+        """Return a snapshot of the node's current state."""
         return cls(*[getattr(node, name) for name in cls.__struct_fields__])
 
     def is_remote(self) -> bool:
-        """Say whether there is a connection to it that has to be dealt with."""
+        """Return whether this is a remote, guest or bundle node."""
         return self.kind != "cluster"
 
     def answers(self) -> bool:
-        """Say whether it can be asked what runs there."""
+        """Return whether resources can be probed on the node."""
         return self.online and not self.unclean
 
     def usable(self) -> bool:
-        """Say whether resources may run there."""
+        """Return whether resources may run on the node."""
         return self.online and not (self.shutdown or self.unclean or self.standby or self.maintenance)
 
 
 class Rest:
-    """A component at rest.
+    """A cached component that is already in its desired state.
 
-    `by_load`: it would be elsewhere, perhaps, if nodes had more or fewer resources. `strength`: FRAGILE, STURDY,
-    EVERYWHERE or LOOSE. `leaving`: the indices of nodes from which an instance of its clone still has to go.
-    `succession`: who is promoted, and who would be next.
+    `by_load` is true if its placement may depend on the number of resources per node. `strength` classifies how the
+    loss of a node affects it (see `FRAGILE`). `leaving` holds the indices of the nodes on which a clone instance must
+    still stop. `succession` holds the promoted instances and their successors.
     """
 
     __slots__ = ("by_load", "component", "heirs", "leaving", "left_out", "strength", "succession")
@@ -87,17 +91,17 @@ class Rest:
         self.succession = succession
         self.leaving = leaving
         self.heirs = succession.heirs(left_out[0].taken) if strength == LOOSE else _NONE
-        """The indices of nodes on which an instance is promoted in place of one that is leaving, or has left."""
+        """The indices of the nodes whose instance is promoted to replace a stopping or lost one."""
 
     @property
     def moving(self) -> frozenset[int]:
-        """The indices of all nodes on which something has to be done."""
+        """The indices of the nodes on which an instance must be stopped or promoted."""
         return self.leaving | self.heirs
 
     def departure(self, order: Sequence[int]) -> Departure:
-        """Return for which instances of its clone something has to be done.
+        """Return the clone instances that must be stopped or promoted.
 
-        `order` is that in which the histories of nodes are read, by their indices.
+        `order` lists the node indices in the order in which their histories are read.
         """
         staying = self.left_out[0].taken
         tasks: tuple[str, ...] = ("start", "stop") if len(staying) > len(self.heirs) else ()
@@ -106,9 +110,9 @@ class Rest:
         return Departure(self.leaving, staying, order, self.heirs, tasks)
 
     def without(self, gone: list[NodeFacts], *, fencing: bool) -> Rest | None:
-        """Return what it is once some nodes can't be used; None where it may not rest then.
+        """Return the cache entry updated for unavailable nodes, or None if the component must be rescheduled.
 
-        `fencing`: whether these may have to be fenced.
+        `fencing` indicates whether fencing is enabled.
         """
         if self.by_load or self.strength == FRAGILE:
             return None
@@ -125,7 +129,7 @@ class Rest:
             if node.index in self.succession.promoted and (self.strength != LOOSE or not self.succession.is_settled):
                 return None
             if not fencing and not node.online:
-                continue  # what was on a node that is off is simply no more
+                continue  # without fencing, an instance on an offline node needs no action
             if self.strength != LOOSE or not ((node.online and not node.pending) or node.unclean):
                 return None
             leaving.add(node.index)
@@ -133,7 +137,7 @@ class Rest:
         return Rest(self.component, left_out, self.by_load, self.strength, self.succession, frozenset(leaving))
 
     def released(self, index: int) -> Rest:
-        """Return what it is once nothing is left of it on a node that it was leaving."""
+        """Return the cache entry updated for a node on which the stopping instance no longer has a history."""
         leaving = self.leaving - {index}
         return Rest(self.component, self.left_out, self.by_load, self.strength, self.succession, leaving)
 
@@ -141,7 +145,7 @@ class Rest:
 def rests_of(
     cluster: Cluster, components: Components, known: dict[str, Rest], nodes: list[NodeFacts]
 ) -> dict[str, Rest]:
-    """Return the components of a run that rest, by their names; those that are known to rest were not in it."""
+    """Return the components of a completed run that can be cached, by name. Those in `known` are already cached."""
     if not _may_remember(cluster, components):
         return {}
     uneasy = _uneasy(cluster, components)
@@ -159,7 +163,7 @@ def rests_of(
         by_load = any(resource.id in cluster.asked_for_load for resource in members)
         strength = _strength(component, members, left_out[0].taken, nodes)
         if strength == FRAGILE and cluster.options.placement_strategy != "default":
-            continue  # where it goes may depend on which other nodes have room
+            continue  # its placement may depend on the free capacity of other nodes
         if strength == EVERYWHERE and _is_loose(cluster, members[0]):
             strength = LOOSE
         found[name] = Rest(component, left_out, by_load, strength, Succession(members[0]))
@@ -174,7 +178,7 @@ def _left_out(cluster: Cluster, components: Components, members: list[Resource])
 
 
 def _strength(component: Component, members: list[Resource], taken: dict[int, int], nodes: list[NodeFacts]) -> int:
-    """Say what it means for a component that a node is gone (see FRAGILE); `taken`: the places of its first member."""
+    """Classify how the loss of a node affects a component. `taken` is the placement of its first resource."""
     if all(_is_sturdy(resource) for resource in members):
         return STURDY
     clone = members[0]
@@ -192,10 +196,10 @@ def _strength(component: Component, members: list[Resource], taken: dict[int, in
 
 
 def _is_loose(cluster: Cluster, clone: Resource) -> bool:
-    """Say whether one instance of a clone can go without a look at the others.
+    """Return whether one instance of a clone can be stopped without scheduling the others.
 
-    Their numbers are known only where each node has its own, and where all histories are read in one pass. Looking for
-    what has to be probed puts them into the order of their numbers.
+    Instance numbers are predictable only if there is one instance per node and all histories are read in one pass.
+    Startup probes must be enabled, because scheduling them sorts the instances by number.
     """
     return (
         cluster.options.enable_startup_probes
@@ -206,14 +210,14 @@ def _is_loose(cluster: Cluster, clone: Resource) -> bool:
 
 
 def node_facts(cluster: Cluster) -> list[NodeFacts]:
-    """Return what a run knows of all nodes, to be asked before anything is decided."""
+    """Return a snapshot of every node's state. Call this before resources are assigned."""
     return [NodeFacts.of(node) for node in cluster.nodes]
 
 
 def gone_nodes(before: list[NodeFacts], now: list[NodeFacts]) -> list[NodeFacts] | None:
-    """Return the nodes that have changed, where none of them may be used now; None where others have changed.
+    """Return the nodes whose state has changed, or None unless all of them are unavailable cluster nodes.
 
-    One that has come is none of these, even if nothing may run there yet: everything has to be probed on it.
+    A node that has just joined also gives None, even if it cannot run resources yet, because it needs probes.
     """
     if [node.name for node in before] != [node.name for node in now]:
         return None
@@ -228,9 +232,10 @@ def gone_nodes(before: list[NodeFacts], now: list[NodeFacts]) -> list[NodeFacts]
 
 
 def _is_sturdy(resource: Resource) -> bool:
-    """Say whether a resource that rests would choose the same node if there were fewer.
+    """Return whether a resource would keep its node if other nodes became unavailable.
 
-    It would where no score in between was negative and yet no ban: whether any node is left is asked after each step.
+    That holds if no intermediate score is finite and negative. Such scores matter because assignment checks after each
+    step whether any node remains.
     """
     return (
         resource.kind in (PRIMITIVE, GROUP)
@@ -246,7 +251,7 @@ def _has_no_dislikes(resource: Resource) -> bool:
 
 
 def _may_remember(cluster: Cluster, components: Components) -> bool:
-    """Say whether nothing is in force that lets resources, nodes and time depend on each other in other ways."""
+    """Return whether components may be cached: no cluster setting makes them depend on each other or on time."""
     state, options = cluster.state, cluster.options
     return not (
         components.ambiguous
@@ -261,8 +266,10 @@ def _may_remember(cluster: Cluster, components: Components) -> bool:
 
 
 def _uneasy(cluster: Cluster, components: Components) -> set[str] | None:
-    """Return the components that rest for now only, or of which people are told something; None where that is
-    unclear."""
+    """Return the components that must not be cached because of notices, expiring failures or removed resources.
+
+    Return None if a notice cannot be attributed.
+    """
     uneasy: set[str] = set()
     for name in cluster.noted:
         concerned = [component for item, component in components.constraints if item.id == name]
@@ -272,7 +279,7 @@ def _uneasy(cluster: Cluster, components: Components) -> set[str] | None:
         if not concerned:
             return None
         uneasy.update(component for component in concerned if component is not None)
-    # What is left of something that had the name of a resource is known by the same histories.
+    # A removed resource shares its history with a configured resource of the same name.
     namesakes = [components.of(resource.id) for resource in cluster.resources if resource.removed]
     uneasy.update(component.name for component in namesakes if component is not None)
     timed = {resource.base_id for resource in cluster.by_id.values() if resource.settings.failure_timeout_ms > 0}
@@ -285,7 +292,7 @@ def _uneasy(cluster: Cluster, components: Components) -> set[str] | None:
 
 
 def _recently_failed(cluster: Cluster, timed: set[str]) -> set[str]:
-    """Return those of some primitives of which any failure is recorded."""
+    """Return the primitives in `timed` that have a recorded failure."""
     failed: set[str] = set()
     for node in cluster.nodes:
         for attribute in node.attributes:
@@ -300,5 +307,5 @@ def _recently_failed(cluster: Cluster, timed: set[str]) -> set[str]:
 
 
 def _is_device(resource: Resource) -> bool:
-    """Say whether there is a fence device in a resource: others have to know that there is one."""
+    """Return whether a resource is or contains a fence device. Every run must know that a device exists."""
     return resource.is_fence_device or any(_is_device(child) for child in resource.children)

@@ -1,11 +1,11 @@
-"""Finds what is at rest: resources for which nothing has to be done and which nothing else can move.
+"""Find the settled resources: those that are in their desired state and that no other action can affect.
 
-In a cluster that runs, this is nearly everything. Their stops, starts and monitors would be optional, and what is
-optional and possible has no effect on anything that it is ordered with; so no actions are made for them, and no
-orderings. Whoever wants to see what is not needed (all actions in a drawing, an explanation) asks for complete runs.
+In a running cluster, nearly all resources are settled. Their stops, starts and monitors would be optional and runnable,
+and such actions have no effect through orderings. The scheduler therefore creates no actions or orderings for them,
+unless the caller requests a complete run.
 
-A resource rests only together with all that is tied to it, directly or not: what has to be done for one may need
-something of the other.
+A resource is settled only if all resources connected to it by constraints are settled too, because an action for one
+may require an action for another.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _Operations = set[tuple[str, int]]
 
 
 def find_resting(cluster: Cluster) -> None:
-    """Mark the resources that rest, once places are assigned and probes are asked for."""
+    """Mark the resources that need no actions. Call this after assignment and after scheduling probes."""
     if not may_rest(cluster):
         return
     search = _Search(cluster)
@@ -49,14 +49,17 @@ def find_resting(cluster: Cluster) -> None:
                 _mark(instance, resting=True)
     for resource in cluster.resources:
         _settle_roles(resource)
-    # Monitors that are running already are known as actions; those of what rests need not be looked at any more.
+    # Active recurring monitors are represented as actions. Later stages can skip those of settled resources.
     cluster.actions = [
         action for action in cluster.actions if action.resource is None or not action.resource.work.resting
     ]
 
 
 def may_rest(cluster: Cluster) -> bool:
-    """Say whether nothing concerns all resources at once. What assignment changes makes no difference to it."""
+    """Return whether resources may be skipped, because no cluster-wide condition such as quorum loss applies.
+
+    The result is the same before and after assignment.
+    """
     options = cluster.options
     return (
         cluster.quorate
@@ -64,7 +67,7 @@ def may_rest(cluster: Cluster) -> bool:
         and not options.stop_all_resources
         and not cluster.state.operation_defaults.has_rules
         and (cluster.fence_device_exists or not options.fencing_enabled)
-        # What may have to wait for a fencing in vain is stopped, even if it would only have stayed.
+        # A resource that depends on an impossible fencing is stopped, even if it would otherwise keep running.
         and not any(node.reset or (node.unclean and not can_fence(cluster, node)) for node in cluster.nodes)
     )
 
@@ -76,7 +79,7 @@ def _mark(resource: Resource, *, resting: bool) -> None:
 
 
 def _settle_roles(resource: Resource) -> None:
-    """Give what rests the role that it has, where nothing else was asked for."""
+    """Set the default next role of skipped primitives: Started if assigned, otherwise Stopped."""
     for child in resource.children:
         _settle_roles(child)
     if resource.work.resting and resource.kind == PRIMITIVE and resource.placement.next_role == UNKNOWN:
@@ -84,19 +87,22 @@ def _settle_roles(resource: Resource) -> None:
 
 
 class _Search:
-    """Judges resources one by one; keeps what is the same for all of one definition."""
+    """Checks which resources need no actions, caching the expected monitors of each resource definition."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._expected: dict[tuple[int, int], _Operations | None] = {}
         self.surplus: set[str] = set()
-        """Clones that rest with an instance too many."""
+        """The ids of the clones that have an inactive, unassigned instance."""
         self.awake: list[tuple[Resource, list[Resource], bool]] = []
-        """Clones for which something has to be done, which of their instances rest nevertheless, and whether all others
-        have to go. Only those whose instances have nothing to do with each other."""
+        """The clones that need actions but whose instances are independent.
+
+        Each entry holds the clone, the instances that need no actions, and whether all other instances only have to
+        stop.
+        """
 
     def rests(self, resource: Resource) -> bool:
-        """Say whether nothing has to be done for a resource and all below it."""
+        """Return whether a resource and all its descendants need no actions."""
         if resource.removed:
             return False
         if resource.kind == PRIMITIVE:
@@ -123,7 +129,7 @@ class _Search:
         return not others
 
     def _primitive_runs(self, resource: Resource) -> bool:
-        """Say whether a primitive is, as what it shall be, where it shall be, with the monitors that it shall have."""
+        """Return whether a primitive already has its assigned node, its next role and its configured monitors."""
         node = resource.placement.assigned
         if node is None or len(resource.found.running_on) != 1 or resource.found.running_on[0] is not node:
             return False
@@ -154,7 +160,7 @@ class _Search:
 
 
 def _is_special(resource: Resource) -> bool:
-    """Say whether anything about a primitive needs more than a look at where it is."""
+    """Return whether a primitive always needs full scheduling, for example because it has failed or is migrating."""
     return (
         not resource.managed
         or resource.found.blocked
@@ -173,9 +179,9 @@ def _is_special(resource: Resource) -> bool:
 
 
 def _expected_operations(resource: Resource, role: int) -> _Operations | None:
-    """Return the recurring operations of a primitive in a role.
+    """Return the recurring operations that a primitive should have in a role.
 
-    None where some belong where it is not active, or where the time may change what an action would be.
+    Return None if an operation is for the Stopped role or depends on a rule.
     """
     expected: _Operations = set()
     for operation in resource.definition.operations:
@@ -192,7 +198,7 @@ def _expected_operations(resource: Resource, role: int) -> _Operations | None:
 
 
 def _tasks_of(resting: list[Resource]) -> tuple[str, ...]:
-    """Return what could be done with instances that rest."""
+    """Return the tasks for which skipped clone instances would have had optional actions."""
     if not resting:
         return ()
     promoted = any(one.found.orig_role == PROMOTED for instance in resting for one in instance.children or (instance,))
@@ -200,7 +206,7 @@ def _tasks_of(resting: list[Resource]) -> tuple[str, ...]:
 
 
 def _is_idle(instance: Resource) -> bool:
-    """Say whether an instance of a clone is one too many: nowhere active, and for no node."""
+    """Return whether a clone instance is unused: neither active nor assigned to a node."""
     if instance.work.actions or instance.removed:
         return False
     if instance.kind == PRIMITIVE:
@@ -218,12 +224,12 @@ def _is_idle(instance: Resource) -> bool:
 
 
 def _leaves(instance: Resource) -> bool:
-    """Say whether an instance of a clone has to leave a node that can't be used, and has no other."""
+    """Return whether a clone instance must stop on an unavailable node and is not assigned to another."""
     if instance.kind == PRIMITIVE:
         if instance.placement.assigned is not None or len(instance.found.running_on) != 1:
             return False
         node = instance.found.running_on[0]
-        # It can be stopped only where somebody answers, or by fencing.
+        # The instance can be stopped only on a reachable node, or by fencing.
         stoppable = (node.online and not node.pending) or node.unclean
         return (
             stoppable
@@ -236,7 +242,7 @@ def _leaves(instance: Resource) -> bool:
 
 
 def _ties(cluster: Cluster) -> dict[str, list[str]]:
-    """Return by the names of outermost resources, and of actions that stand for several, what is tied to them."""
+    """Return the adjacency lists of the constraint graph, whose vertices are top-level resources and global actions."""
     ties: dict[str, list[str]] = {}
     for colocation in cluster.colocations:
         _tie(ties, colocation.dependent.outermost().id, colocation.primary.outermost().id)
@@ -254,9 +260,9 @@ def _tie(ties: dict[str, list[str]], left: str, right: str) -> None:
 
 
 def _wake_neighbours(cluster: Cluster, ties: dict[str, list[str]], surplus: set[str]) -> None:
-    """Let nothing rest that is tied to something that does not, or to a clone with an instance too many.
+    """Clear the settled flag of every resource that is connected to a resource that needs actions.
 
-    An instance that can't start may keep others from starting.
+    A clone with an unused instance has the same effect, because an instance that cannot start may block other starts.
     """
     outermost = {resource.id: resource for resource in cluster.resources}
     awake = [resource.id for resource in cluster.resources if not resource.work.resting]

@@ -1,7 +1,6 @@
-"""What is another than before in two states of one document, as far as resources may be concerned.
+"""Find the differences between two states of a CIB that can affect resources.
 
-Parts of a state that say the same as before are the same objects (see `state.ClusterState`), so that a look at each is
-enough.
+`ClusterState.apply` keeps unchanged values as the same objects, so most comparisons are by identity.
 """
 
 from __future__ import annotations
@@ -10,16 +9,19 @@ from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE
 from pengine.document.state import ClusterState, NameValueBlock, NodeStatus, ResourceHistory
 
 _ABOUT_RESOURCES = (FAIL_COUNT, LAST_FAILURE, "master-")
-"""How the names of those node attributes begin that tell something of one resource."""
+"""The name prefixes of node attributes that refer to a single resource."""
 
 
 def same_configuration(last: ClusterState, state: ClusterState) -> bool:
-    """Say whether the components are the same."""
+    """Return whether the resources, constraints and tags are unchanged."""
     return last.resources is state.resources and last.constraints is state.constraints and last.tags is state.tags
 
 
 def same_surroundings(last: ClusterState, state: ClusterState) -> bool:
-    """Say whether all is as it was that may concern any resource, but for the state of nodes."""
+    """Return whether all cluster-wide inputs, such as options and quorum, are unchanged.
+
+    Node states are not compared.
+    """
     return (
         last.nodes is state.nodes
         and last.options is state.options
@@ -35,9 +37,9 @@ def same_surroundings(last: ClusterState, state: ClusterState) -> bool:
 
 
 def changed_resources(old: NodeStatus, new: NodeStatus) -> list[str] | None:
-    """Return the resources of which a node's state says something else than before; None where that can't be told.
+    """Return the resources whose history or attributes on a node have changed, or None if this cannot be determined.
 
-    What is said of the node itself is compared later, as the run sees it.
+    The state of the node itself is compared later, after the run has evaluated it.
     """
     if old.id != new.id or old.name != new.name:
         return None

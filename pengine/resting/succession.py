@@ -1,4 +1,4 @@
-"""Who takes the place of a promoted instance that has to go, known before it does."""
+"""Precompute which clone instance is promoted if the node of a promoted instance becomes unavailable."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ _NONE: frozenset[int] = frozenset()
 
 
 class Succession:
-    """Who is promoted of a clone that rests, and who would be next.
+    """The promoted instances of a cached clone, and the candidates to succeed them.
 
-    `promoted`: the indices of nodes with a promoted instance. `_next`: those of which the instance would be promoted if
-    there were fewer. `is_settled`: whether that holds without another look at the clone.
+    `promoted` holds the indices of the nodes with a promoted instance. `_next` holds those of the candidates, best
+    first. `is_settled` is true if that order is valid without rescheduling the clone.
     """
 
     __slots__ = ("_max", "_next", "is_settled", "promoted")
@@ -37,7 +37,7 @@ class Succession:
             not instance.children and instance.settings.target_role == UNKNOWN for instance in instances
         )
         if self.is_settled:
-            # As `promotion` sorts them, where nothing but their scores and numbers makes a difference.
+            # This matches `pengine.placement.promotion` when only scores and instance numbers differ.
             heirs = [one for one in instances if one.placement.promotion_priority >= 0 and one.priority >= 0]
             heirs.sort(key=lambda one: (-one.placement.promotion_priority, -one.priority, instance_number(one)))
             self._next = tuple(
@@ -45,6 +45,6 @@ class Succession:
             )
 
     def heirs(self, staying: Collection[int]) -> frozenset[int]:
-        """Return the indices of nodes on which an instance is promoted now, if only those on some nodes stay."""
+        """Return the indices of the nodes whose instance must be promoted if only the nodes in `staying` remain."""
         vacant = self._max - len(self.promoted.intersection(staying))
         return frozenset([index for index in self._next if index in staying][:vacant])

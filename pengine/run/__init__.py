@@ -1,4 +1,4 @@
-"""What one decision works on: nodes, resources, actions and how they hang together.
+"""The working data of one scheduler run: nodes, resources, actions and their relationships.
 
-Made anew for each decision from `document`, changed by the stages above in their order, and thrown away with it.
+The data is built from the parsed CIB, updated by each stage in turn, and discarded after the run.
 """

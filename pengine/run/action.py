@@ -1,4 +1,4 @@
-"""Actions of a run and the edges between them."""
+"""The actions of a scheduler run and the ordering edges between them."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 class ChangeCount:
-    """Counts changes, so that what was concluded from something can be kept until the count is another one."""
+    """A modification counter. A cached result stays valid for as long as the count is unchanged."""
 
     __slots__ = ("count",)
 
@@ -21,7 +21,7 @@ class ChangeCount:
 
 
 class Action:
-    """Something that may have to be done, and everything that the ordering of it needs."""
+    """An action that the scheduler is considering, with its flags and ordering edges."""
 
     __slots__ = (
         "after",
@@ -59,14 +59,14 @@ class Action:
         self.resource = resource
         self.node: Node | None = None
         self.flags = 0
-        """Changed by `set` and `clear` alone."""
+        """The action flags. Change them only through `set` and `clear`, which invalidate cached results."""
         self.changes = resource.work.changes if resource is not None else ChangeCount()
         self.judged: dict[int, int] | None = None
-        """Of a collective resource's action: the flags that its parts give it, by node index (-1: on any node)."""
+        """For a group, clone or bundle action, the cached flags derived from its members, by node index (-1: any)."""
         self.judged_at = -1
-        """The count of `changes` for which `judged` holds."""
+        """The value of `changes` for which `judged` is valid."""
         self.original_task: str | None = None
-        """See `transition.effective_flags.original_task`."""
+        """The cached result of `pengine.transition.effective_flags.original_task`."""
         self.interval_ms = 0
         self.reason: str | None = None
         self.priority = 0
@@ -77,35 +77,35 @@ class Action:
         self.before: list[Edge] = []
         self.after: list[Edge] = []
         self.after_marks: dict[int, int] = {}
-        """By the id of a later action the marks of all edges to it, to find duplicates at once."""
+        """The combined flags of all edges to each later action, by action id. Used to detect duplicate edges."""
         self.required_before = 0
         self.runnable_before = 0
         self.cancel_task: str | None = None
-        """For a cancellation the task of the operation that is cancelled."""
+        """For a cancel action, the task of the operation to cancel."""
         self.deduplicated = False
         self.required_by: Action | None = None
-        """The action that made it required, and `blocked_by` the one that made it impossible: the first of each."""
+        """The first action that made this one required. `blocked_by` is the first that made it unrunnable."""
         self.blocked_by: Action | None = None
 
     def set(self, flags: int) -> None:
-        """Set flags."""
+        """Set flags on the action, and invalidate cached results if any flag changed."""
         if self.flags & flags != flags:
             self.flags |= flags
             self.changed()
 
     def clear(self, flags: int) -> None:
-        """Clear flags."""
+        """Clear flags on the action, and invalidate cached results if any flag changed."""
         if self.flags & flags:
             self.flags &= ~flags
             self.changed()
 
     def place(self, node: Node) -> None:
-        """Take the action to a node."""
+        """Assign the action to a node."""
         self.node = node
         self.changed(structure=True)
 
     def changed(self, *, structure: bool = False) -> None:
-        """Count a change; one of `structure` is a new action, or one that has got another node or task."""
+        """Invalidate cached results. Pass `structure` if the action is new or its node or task has changed."""
         if self.resource is None:
             self.changes.count += 1
         else:
@@ -116,7 +116,7 @@ class Action:
 
 
 class Edge:
-    """One side of an ordering: marks and the action on the other side."""
+    """One end of an ordering: the ordering flags and the action at the other end."""
 
     __slots__ = ("action", "in_graph", "marks", "settled")
 
@@ -125,7 +125,7 @@ class Edge:
         self.marks = marks
         self.in_graph = False
         self.settled = -1
-        """The sum of the changes on both sides at which the edge was found to have no effect.
+        """The sum of both actions' change counts when the edge was last found to have no effect.
 
-        Where the later side makes no difference, -2 less the changes of the earlier one.
+        If the later action is irrelevant, the value is -2 minus the change count of the earlier action.
         """

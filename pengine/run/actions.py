@@ -1,7 +1,6 @@
-"""Creates actions: asks for what has to be done, once for each thing and node.
+"""Create and look up actions, request fencing, and record orderings between actions.
 
-`request` finds or makes an action; the rest are the standing actions of the cluster itself (fencing,
-shutdown, cleaning up) and how an ordering between two actions is recorded.
+There is one action per operation key and node. `request` returns the existing action or creates it.
 """
 
 from __future__ import annotations
@@ -41,19 +40,19 @@ from pengine.vocabulary import (
 
 
 def operation_key(resource_id: str, task: str, interval_ms: int = 0) -> str:
-    """Return the key of an operation."""
+    """Return an operation key, such as `web_monitor_10000`."""
     return f"{resource_id}_{task}_{interval_ms}"
 
 
 def notify_key(resource_id: str, kind: str, task: str) -> str:
-    """Return the key of a notification."""
+    """Return the operation key of a clone notification."""
     return f"{resource_id}_{kind}_notify_{task}_0"
 
 
 def find_actions(resource: Resource, key: str, node: Node | None) -> list[Action]:
-    """Return the actions with a key, oldest first; on a node those that are there or nowhere yet.
+    """Return a resource's actions with this key, oldest first, optionally limited to one node.
 
-    An action that is nowhere yet is taken to the node.
+    As a side effect, matching actions that have no node are assigned to the given node.
     """
     actions = resource.work.actions_by_key.get(key)
     if actions is None:
@@ -71,12 +70,12 @@ def find_actions(resource: Resource, key: str, node: Node | None) -> list[Action
 
 
 def find_actions_exact(resource: Resource, key: str, node: Node) -> list[Action]:
-    """Return the actions with a key that are on this very node, oldest first; moves nothing."""
+    """Return a resource's actions with this key on exactly this node, oldest first, without side effects."""
     return [action for action in resource.work.actions_by_key.get(key, ()) if action.node is node]
 
 
 def newest_action(resource: Resource, task: str, node: Node | None) -> Action | None:
-    """Return the newest action of a task, on a node or anywhere."""
+    """Return a resource's newest action for a task, optionally limited to one node."""
     for action in reversed(resource.work.actions_by_task.get(task, ())):
         if node is None or action.node is node:
             return action
@@ -84,7 +83,7 @@ def newest_action(resource: Resource, task: str, node: Node | None) -> Action | 
 
 
 def change_task(resource: Resource, action: Action, task: str) -> None:
-    """Make an action one of another task."""
+    """Change an action's task and update the resource's index of actions."""
     resource.work.actions_by_task[action.task].remove(action)
     action.task = task
     insort(resource.work.actions_by_task.setdefault(task, []), action, key=_age)
@@ -96,7 +95,7 @@ def _age(action: Action) -> int:
 
 
 def first_action(resource: Resource, task: str, node: Node | None) -> Action | None:
-    """Return the oldest action of a non-recurring task on a node (or anywhere)."""
+    """Return a resource's oldest action for a non-recurring task, optionally limited to one node."""
     for action in resource.work.actions_by_key.get(operation_key(resource.id, task), ()):
         if node is None or action.node is node:
             return action
@@ -112,7 +111,7 @@ def request(
     optional: bool,
     interval_ms: int = 0,
 ) -> Action:
-    """Return the action with this key on this node; what is asked for as required becomes required."""
+    """Find or create the action with this key on this node. Mark it as required unless `optional` is true."""
     action = _existing(cluster, resource, key, node)
     if action is None:
         action = _create(cluster, resource, key, task, node, optional, interval_ms)
@@ -132,12 +131,12 @@ def request(
 
 
 def request_task(cluster: Cluster, resource: Resource, task: str, node: Node | None, optional: bool) -> Action:
-    """Ask for a non-recurring operation of a resource."""
+    """Find or create the action for a non-recurring operation of a resource."""
     return request(cluster, resource, operation_key(resource.id, task), task, node, optional)
 
 
 def pseudo_action(cluster: Cluster, resource: Resource, task: str, optional: bool, runnable: bool) -> Action:
-    """Ask for a pseudo action of a collective resource."""
+    """Find or create a pseudo-action of a group, clone or bundle."""
     action = request(cluster, resource, operation_key(resource.id, task), task, None, optional)
     action.set(PSEUDO)
     if runnable:
@@ -146,7 +145,7 @@ def pseudo_action(cluster: Cluster, resource: Resource, task: str, optional: boo
 
 
 def global_pseudo_action(cluster: Cluster, name: str) -> Action:
-    """Return the pseudo action without a resource that has this name, as key and as task."""
+    """Find or create a pseudo-action that belongs to no resource. `name` is both its key and its task."""
     action = request(cluster, None, name, name, None, True)
     action.set(PSEUDO | RUNNABLE)
     return action
@@ -230,19 +229,19 @@ def _apply_quorum_policy(cluster: Cluster, action: Action, resource: Resource) -
         action.clear(RUNNABLE)
         action.reason = REASON_NO_QUORUM
     elif policy == "freeze":
-        # What has only perhaps arrived does not run here yet, and may well run in the other part.
+        # After an unconfirmed live migration, the resource may still be running in the other partition.
         is_doubted = any(each is resource for each, _, _ in cluster.possible_arrivals)
         if is_doubted or not is_active(resource, True) or resource.placement.next_role > resource.found.orig_role:
             action.clear(RUNNABLE)
             action.reason = REASON_QUORUM_FREEZE
-        # What may stay keeps what was found before: an action that had no node then stays blocked, so that a resource
-        # whose definition changed is stopped and not started again.
+        # Otherwise the flags are left unchanged. An action that had no node earlier stays unrunnable, so a resource
+        # whose definition has changed is stopped but not restarted.
     else:
         action.set(RUNNABLE)
 
 
 def effective_quorum_policy(cluster: Cluster, resource: Resource) -> str:
-    """Return the policy that holds for a resource; under "demote" its next role may be lowered."""
+    """Return the no-quorum-policy that applies to a resource. With "demote", also limit its next role."""
     if cluster.quorate:
         return "ignore"
     policy = cluster.quorum_policy
@@ -255,7 +254,7 @@ def effective_quorum_policy(cluster: Cluster, resource: Resource) -> str:
 
 
 def is_active(resource: Resource, every: bool) -> bool:
-    """Say whether a resource is active: a primitive anywhere, a collective with any (or every) child."""
+    """Return whether a resource is active. For a group, clone or bundle, `every` requires all children to be active."""
     if not resource.children:
         if resource.kind != 0:
             return False
@@ -271,7 +270,7 @@ def is_active(resource: Resource, every: bool) -> bool:
 
 
 def set_reason(action: Action, reason: str, overwrite: bool = False) -> None:
-    """Give an action its reason; the first one stays unless it is to be overwritten."""
+    """Set the reason for an action. An existing reason is kept unless `overwrite` is true."""
     if action.reason is None or overwrite:
         action.reason = reason
 
@@ -287,7 +286,7 @@ def fence_action(
     reason: str | None,
     priority_delay: bool = False,
 ) -> Action:
-    """Ask for the fencing (or, with operation "on", unfencing) of a node."""
+    """Find or create the action that fences a node, or that unfences it if `operation` is "on"."""
     mode = operation if operation is not None else cluster.options.fencing_action
     key = f"stonith-{node.name}-{mode}"
     is_new = key not in cluster.actions_by_key
@@ -320,7 +319,7 @@ def _priority_delay(cluster: Cluster, node: Node) -> int:
 
 
 def fence_node(cluster: Cluster, node: Node, reason: str, priority_delay: bool = False) -> None:
-    """Declare that a node must be fenced before anything that it may run is recovered."""
+    """Mark a node as needing to be fenced before its resources are recovered."""
     connection = node.connection
     if node.is_guest and connection is not None and connection.launcher is not None:
         launcher = connection.launcher
@@ -346,10 +345,10 @@ def fence_node(cluster: Cluster, node: Node, reason: str, priority_delay: bool =
 
 
 def can_fence(cluster: Cluster, node: Node, through: tuple[Node, ...] = ()) -> bool:
-    """Say whether the cluster is able, and allowed, to fence a node now.
+    """Return whether the cluster is currently able and allowed to fence a node.
 
-    `through` are the guests that are gone when this node is. A status may say of guests that they host each other;
-    nobody can tell then what would have to be fenced.
+    `through` lists the guest nodes already visited on the way to their host. If the status shows guests hosting each
+    other, the real host is unknown and the result is False.
     """
     connection = node.connection
     if node.is_guest and connection is not None and connection.launcher is not None:
@@ -373,7 +372,7 @@ def can_fence(cluster: Cluster, node: Node, through: tuple[Node, ...] = ()) -> b
 
 
 def order_actions(first: Action, then: Action, marks: int) -> bool:
-    """Record that `first` comes before `then`; False where an edge with any of the marks exists."""
+    """Order `first` before `then`. Return False if no edge was added, as when one with any of these flags exists."""
     if marks == 0 or first is then:
         return False
     existing = first.after_marks.get(then.id, 0)
@@ -395,7 +394,7 @@ def request_ordering(
     then: Action | None,
     marks: int,
 ) -> None:
-    """Ask that one thing come before another, once all actions exist."""
+    """Queue an ordering between two actions or operation keys. It is resolved once all actions exist."""
     if first is not None and first_resource is None:
         first_resource = first.resource
     if then is not None and then_resource is None:
@@ -417,7 +416,7 @@ def request_ordering(
 
 
 def order_tasks(cluster: Cluster, first: Resource, first_task: str, then: Resource, then_task: str, marks: int) -> None:
-    """Ask that a task of one resource come before a task of another."""
+    """Queue an ordering between a task of one resource and a task of another."""
     request_ordering(
         cluster,
         first,
@@ -461,7 +460,7 @@ def _is_ancestor(candidate: Resource, resource: Resource) -> bool:
 
 
 def _order_migration(cluster: Cluster, first: Resource, first_task: str, then: Resource, then_task: str) -> None:
-    """Add what an ordering means when the later resource migrates instead of starting or stopping."""
+    """Add the equivalent orderings for the case that `then` migrates live instead of stopping and starting."""
     if first_task == "start" and then_task == "start":
         marks = ORDERED
         if first.settings.allow_migrate:

@@ -1,4 +1,4 @@
-"""Builds bundles: for each replica a container, perhaps an address, and a guest node with what runs inside.
+"""Expand bundles into replicas: a container, an optional IP address, and a guest node for the bundled primitive.
 
 Source: Pacemaker Explained, "Bundles".
 """
@@ -36,7 +36,7 @@ _INSIDE_SCORE = 500
 
 
 def build_bundle(cluster: Cluster, bundle: Resource) -> bool:
-    """Make what is in a bundle; False where it can't be used."""
+    """Create a bundle's replicas and their implicit resources. Return False if its configuration is unusable."""
     definition = bundle.definition.bundle
     if definition is None:
         cluster.note(f"bundle {bundle.id} is ignored: it has no container runtime that is supported", bundle.id)
@@ -151,7 +151,7 @@ def _block(identifier: str, pairs: list[tuple[str, str]]) -> NameValueBlock:
 
 
 def _addresses(definition: BundleDefinition, count: int) -> list[str]:
-    """Return an address for each replica, counting up; the last octet ends at 254."""
+    """Return consecutive IP addresses for the replicas, skipping IPv4 addresses that end in 255 or 0."""
     if definition.first_address is None:
         return []
     addresses = [definition.first_address]
@@ -174,7 +174,7 @@ def _taken_name(
     inside: ResourceDefinition | None,
     addresses: list[str],
 ) -> str | None:
-    """Return the first name of a part of a bundle that another resource, or another of its parts, has already."""
+    """Return the first id of a bundle's implicit resources that is already in use, or None."""
     names = [f"{bundle.id}-{definition.runtime}-{offset}" for offset in range(definition.replicas)]
     names += [_address_id(bundle, address) for address in addresses[: definition.replicas]]
     if inside is not None:
@@ -242,7 +242,11 @@ def _build_primitive(
 def _container_parameters(
     bundle: Resource, definition: BundleDefinition, replica: BundleReplica, addresses: list[str], *, as_run: bool
 ) -> list[tuple[str, str]]:
-    """`as_run`: the host's executor runs what is inside, so that there is neither a key nor a port for a connection."""
+    """Return the parameters for a replica's container agent.
+
+    With `as_run`, the host's executor runs the bundled primitive, so the container needs no authentication key or
+    control port.
+    """
     name = f"{bundle.id}-{replica.offset}"
     has_child = replica.child is not None
     mounts = list(definition.storage)
@@ -345,7 +349,7 @@ def _confine(cluster: Cluster, resource: Resource, node: Node, score: int, *, re
 
 
 def _bundle_node(cluster: Cluster, name: str) -> Node:
-    """Return the guest node of a replica; other resources may not run there."""
+    """Find or create a replica's guest node, and ban all other resources from it."""
     node = cluster.node_by_id.get(name.lower())
     if node is None:
         node = add_node(cluster, name, name, "remote", MINUS_INFINITY)

@@ -1,4 +1,4 @@
-"""Finds what a constraint names: a resource, a tag or template, the members of a set."""
+"""Resolve the resources, tags, templates and resource sets that a constraint refers to."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pengine.run.working import Cluster, Resource
 
 
 def index_history_names(cluster: Cluster) -> None:
-    """Make instances findable under the names by which the history knows them."""
+    """Index clone instances by their names in the operation history."""
     for resource in cluster.resources:
         _index(cluster, resource)
 
@@ -20,9 +20,9 @@ def _index(cluster: Cluster, resource: Resource) -> None:
 
 
 def find_resource(cluster: Cluster, identifier: str) -> Resource | None:
-    """Return the resource that a constraint means by an id.
+    """Return the resource that an id in a constraint refers to.
 
-    An anonymous instance that the history knows under a plain name stands for its clone.
+    The history name of an anonymous clone instance resolves to its clone.
     """
     resource = cluster.by_id.get(identifier)
     if resource is not None:
@@ -32,7 +32,7 @@ def find_resource(cluster: Cluster, identifier: str) -> Resource | None:
 
 
 def find_constrained(cluster: Cluster, constraint: str, identifier: str) -> Resource | None:
-    """Return the resource that a constraint names; where there is none, tell people."""
+    """Return the resource that a constraint refers to. If it does not exist, add a warning and return None."""
     resource = find_resource(cluster, identifier)
     if resource is None:
         why = f"there is no resource '{identifier}'"
@@ -43,12 +43,12 @@ def find_constrained(cluster: Cluster, constraint: str, identifier: str) -> Reso
 
 
 def is_tag(cluster: Cluster, identifier: str | None) -> bool:
-    """Say whether an id is that of a tag or template rather than of a resource."""
+    """Return whether an id refers to a tag or template instead of a resource."""
     return identifier is not None and find_resource(cluster, identifier) is None and identifier in cluster.state.tags
 
 
 def expand_tags(cluster: Cluster, sets: tuple[SetDefinition, ...]) -> tuple[SetDefinition, ...]:
-    """Return the sets with tags and templates among their members replaced by what they stand for."""
+    """Return the resource sets with each tag and template replaced by its resources."""
     if not any(is_tag(cluster, member) for item in sets for member in item.members):
         return sets
     expanded: list[SetDefinition] = []
@@ -76,14 +76,14 @@ def expand_tags(cluster: Cluster, sets: tuple[SetDefinition, ...]) -> tuple[SetD
 
 
 def set_of(cluster: Cluster, identifier: str, *, role: str | None = None, action: str | None = None) -> SetDefinition:
-    """Return one side of a constraint as a set: of a tag's members, or of a single resource."""
+    """Convert a resource or tag on one side of a constraint to a resource set."""
     if is_tag(cluster, identifier):
         return SetDefinition(identifier, cluster.state.tags[identifier], sequential="false", role=role, action=action)
     return SetDefinition(identifier, (identifier,), role=role, action=action)
 
 
 def set_members(cluster: Cluster, constraint: str, item: SetDefinition) -> list[Resource] | None:
-    """Return the resources of a set; None where one of them is unknown."""
+    """Return the resources of a set, or None if any of them does not exist."""
     members: list[Resource] = []
     for identifier in item.members:
         resource = find_constrained(cluster, constraint, identifier)

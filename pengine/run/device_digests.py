@@ -1,4 +1,4 @@
-"""Notices that the definition of an unfencing device has changed since a node was unfenced.
+"""Detect that the parameters of an unfencing device have changed since a node was unfenced.
 
 Source: Pacemaker Explained, "Unfencing".
 """
@@ -21,7 +21,7 @@ from pengine.vocabulary import (
 
 
 def add_device_digests(cluster: Cluster, action: Action, node: Node) -> bool:
-    """Let a fencing action carry the digests of all unfencing devices; True where one has changed."""
+    """Add the digests of all unfencing devices to a fencing action. Return whether any digest has changed."""
     devices: list[Resource] = []
     for resource in cluster.resources:
         _find_devices(resource, devices)
@@ -53,6 +53,6 @@ def _find_devices(resource: Resource, found: list[Resource]) -> None:
 
 
 def is_unfencing_device(resource: Resource) -> bool:
-    """Say whether a resource is a fence device that also unfences."""
+    """Return whether a resource is a fence device that provides unfencing."""
     texts = (resource.meta.get("provides", "").lower(), resource.meta.get("requires", "").lower())
     return resource.is_fence_device and (resource.settings.requires == NEEDS_UNFENCING or "unfencing" in texts)

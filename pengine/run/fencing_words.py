@@ -1,4 +1,4 @@
-"""Why a node is fenced, for whoever asks afterwards: what is known of its failures goes with it."""
+"""Describe why a node is fenced, including the details of the resource failure that caused it."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ from pengine.run.working import Cluster, Node
 
 
 def failed_there(resource: str) -> str:
-    """Return the reason for a resource whose failure has its node fenced."""
+    """Return the fencing reason for a resource failure, in Pacemaker's wording."""
     return f"{resource} failed there"
 
 
 def told_reason(cluster: Cluster, node: Node, reason: str) -> str:
-    """Return the reason with the operation that failed, and what its agent said."""
+    """Return a fencing reason extended with the failed operation and its exit reason, if there is one."""
     for failed in cluster.failed_operations:
         if failed.node is node and reason == failed_there(failed.resource_id):
             said = f": {failed.entry.exit_reason}" if failed.entry.exit_reason else ""

@@ -1,7 +1,7 @@
-"""Which resource a piece of history belongs to.
+"""Match each operation history to the resource that it belongs to.
 
-History of an anonymous clone names no instance (or an old number that means nothing), so instances are
-handed out as their history is read. What belongs to nothing configured becomes a removed resource.
+The history of an anonymous clone has no meaningful instance number, so instances are allocated as the histories are
+read. A history that matches no configured resource produces a removed (orphaned) resource.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from pengine.vocabulary import (
 
 
 def find_history_owner(cluster: Cluster, node: Node, history: ResourceHistory) -> Resource | None:
-    """Return the resource (for an anonymous clone: the instance) that the history is about."""
+    """Return the resource or clone instance that an operation history belongs to, or None."""
     if cluster.departing:
         departing = cluster.departing.get((base_name(history.id), node.index))
         if departing is not None:
@@ -77,7 +77,7 @@ def _bundled_instance(node: Node, name: str) -> Resource | None:
 
 
 def is_same_agent(resource: Resource, history: ResourceHistory) -> bool:
-    """Say whether the agent that a history is of is the one that is configured."""
+    """Return whether a history was recorded for the agent that the resource is now configured with."""
     return (
         resource.type == history.type
         and resource.standard == history.standard
@@ -86,7 +86,7 @@ def is_same_agent(resource: Resource, history: ResourceHistory) -> bool:
 
 
 def first_location(resource: Resource) -> Node | None:
-    """Return the first node on which a resource, or a part of it, is active or has an operation pending."""
+    """Return the first node on which a resource or a descendant is active or has a pending operation."""
     if resource.kind == PRIMITIVE:
         return resource.found.running_on[0] if resource.found.running_on else resource.found.pending_node
     for child in resource.children:
@@ -103,7 +103,7 @@ def _member(instance: Resource, base: str) -> Resource | None:
 
 
 def _instances_on(clone: Resource, node: Node) -> list[Resource]:
-    """Return the instances whose first location is a node, in their order."""
+    """Return the clone's instances whose first location is this node, in instance order."""
     there = clone.located.get(node.index, _NOBODY)
     if len(there) > 1:
         there = [instance for instance in clone.children if instance in there]
@@ -114,7 +114,7 @@ _NOBODY: list[Resource] = []
 
 
 def _free_member(clone: Resource, node: Node, base: str) -> Resource | None:
-    """Return the member of the first instance that is nowhere yet."""
+    """Return the primitive `base` of the first clone instance that is not yet matched to a node."""
     instances = clone.children
     while clone.occupied < len(instances) and first_location(instances[clone.occupied]) is not None:
         clone.occupied += 1
@@ -129,7 +129,7 @@ def _free_member(clone: Resource, node: Node, base: str) -> Resource | None:
 
 
 def _choose_instance(cluster: Cluster, node: Node, clone: Resource, base: str) -> Resource | None:
-    """Return the member of the instance that is, or shall count as, active on the node."""
+    """Choose the anonymous clone instance for a node's history, and return its primitive `base`."""
     chosen: Resource | None = None
     taken = False
     for instance in _instances_on(clone, node):
@@ -149,7 +149,7 @@ def _choose_instance(cluster: Cluster, node: Node, clone: Resource, base: str) -
         and not node.is_guest
         and clone.settings.clone_max != len(cluster.nodes)
     ):
-        chosen = None  # a lost node must not use up a number that another node may need
+        chosen = None  # a lost node must not use up an instance that another node may need
     if chosen is None:
         extra = add_instance(cluster, clone, len(clone.children))
         chosen = _member(extra, base) if extra is not None else None
@@ -157,7 +157,7 @@ def _choose_instance(cluster: Cluster, node: Node, clone: Resource, base: str) -
 
 
 def removed_resource(cluster: Cluster, node: Node, history: ResourceHistory) -> Resource:
-    """Make a resource that is no longer configured but known to the history."""
+    """Create a resource that appears in the operation history but is no longer configured."""
     attributes = {"id": history.id, "class": history.standard, "type": history.type}
     if history.provider is not None:
         attributes["provider"] = history.provider
@@ -172,7 +172,7 @@ def removed_resource(cluster: Cluster, node: Node, history: ResourceHistory) -> 
         parameters=EMPTY_BLOCK,
         utilization=EMPTY_BLOCK,
     )
-    # A group or clone of that name is configured, perhaps; what ran was something else.
+    # A group or clone may now have this id, but the history belongs to a former primitive.
     cluster.by_id.pop(history.id, None)
     resource = build_resource(cluster, definition, None, None)
     assert resource is not None
@@ -194,7 +194,7 @@ def removed_resource(cluster: Cluster, node: Node, history: ResourceHistory) -> 
 
 
 def link_removed_launched(cluster: Cluster) -> None:
-    """Tie removed resources to what launched them, which may itself be known only from later history."""
+    """Link removed resources to their launchers. A launcher may appear only in a history that is read later."""
     waiting: list[tuple[Resource, str]] = []
     for resource, container in cluster.removed_launched:
         launcher = cluster.by_id.get(container)

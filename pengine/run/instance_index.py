@@ -1,4 +1,4 @@
-"""What a clone or bundle consists of: where its instances are known and active, and their actions of one task."""
+"""Indexes of the instances of a clone or bundle, and of their actions, by node."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ if TYPE_CHECKING:
 
 
 class InstanceActions:
-    """The newest actions of one task, found once for all orderings with the clone.
+    """The newest action of each clone instance for one task, cached for all orderings that involve the clone.
 
-    `newest` are those of each instance, wherever they are. `by_node` are by node index those of each instance there;
-    for an instance that is a group the group's own action, where any of its members has one there. `groups` is the
-    number of instances that are groups and have the action.
+    `newest` lists the actions regardless of node, and `by_node` groups them by node index. An instance that is a group
+    is represented by the group's own action, on each node where a member has one. `groups` counts the group instances
+    that have the action.
     """
 
     __slots__ = ("by_node", "groups", "newest")
@@ -24,12 +24,12 @@ class InstanceActions:
         self.groups = 0
 
     def add(self, index: int, action: Action) -> None:
-        """Note that an instance has an action on the node with this index."""
+        """Record an instance's action on the node with this index."""
         self.by_node.setdefault(index, []).append(action)
 
 
 class MemberPlaces:
-    """By node index the first instance (or member of one) that is active there; and where any is known of."""
+    """The first active clone instance or member on each node, and the nodes on which any of them was probed."""
 
     __slots__ = ("active", "known")
 

@@ -1,8 +1,7 @@
-"""Clones of which nothing has to be decided but that some instances have to go from their nodes.
+"""Partial scheduling of clones that only need to stop their instances on unavailable nodes.
 
-The other instances are left out of the run, except those that are promoted in place of the ones that go. The clone is
-made with these alone, under the numbers that they would have among all: instances of an anonymous clone get theirs in
-the order in which the nodes' histories are read.
+The run contains only those instances and any that are promoted in their place. They keep the numbers that a full run
+would give them: an anonymous clone numbers its instances in the order in which the nodes' histories are read.
 """
 
 from __future__ import annotations
@@ -11,10 +10,11 @@ from collections.abc import Collection, Sequence
 
 
 class Departure:
-    """The instances of one clone for which something has to be done.
+    """The instances of a partially scheduled clone that must be stopped or promoted.
 
-    `numbers`: theirs, by the index of their node; `staying`: the indices of the nodes on which an instance stays;
-    `heirs`: those of them on which it is promoted now; `tasks`: what could be done with instances that are left out.
+    `numbers` gives their instance numbers by node index. `staying` lists the nodes that keep an instance, and `heirs`
+    lists those of them whose instance is to be promoted. `tasks` are the tasks for which the skipped instances would
+    have optional actions.
     """
 
     __slots__ = ("heirs", "numbers", "staying", "tasks")
@@ -27,7 +27,7 @@ class Departure:
         heirs: Collection[int] = (),
         tasks: tuple[str, ...] = (),
     ) -> None:
-        """`leaving` and `staying` are indices of nodes, `order` is that in which their histories are read."""
+        """`leaving` and `staying` are node indices. `order` is the order in which the nodes' histories are read."""
         self.staying = staying
         self.heirs = heirs
         self.tasks = tasks

@@ -1,7 +1,7 @@
-"""Why a score is what it is: every contribution that was made to it, in order.
+"""Record every change to a placement score, with its reason.
 
-All changes of a resource's table go through the functions here, so that the ledger is complete: the
-contributions for a resource and a node, added up in order, give the score that decided.
+All score changes go through this module. Applying the contributions for a resource and node in order therefore yields
+the final score.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ if TYPE_CHECKING:
 
 
 class Contribution(msgspec.Struct):
-    """One change of one score.
+    """One change to a resource's score on a node.
 
-    `source` names the kind of reason (location, stickiness, colocation, failures, ...), `constraint` the id
-    of the constraint or option, `amount` what was added, `result` the score afterwards.
+    `source` is the kind of reason, such as location, stickiness or colocation. `constraint` is the id of the constraint
+    or option. `amount` is the change, and `result` is the new score.
     """
 
     resource: str
@@ -33,11 +33,11 @@ class Contribution(msgspec.Struct):
 
 
 class NodeChoice(msgspec.Struct):
-    """How a primitive got its node.
+    """The rule by which a primitive's node was chosen.
 
-    `rule` is "score" (the best node, with `tied` the first of several that are as good), "present" (it stays, being as
-    good there as anywhere) or "preferred" (what assigns it wanted this one, being as good as any). `tied` are the nodes
-    with the best score and how many resources each of them had been given by then, best first; empty for a single one.
+    `rule` is "score" (the best node), "present" (the current node won a tie) or "preferred" (the caller's preferred
+    node won a tie). `tied` lists the nodes that shared the top score, best first, each with its number of assigned
+    resources at that point. It is empty if there was no tie.
     """
 
     node: str
@@ -46,41 +46,43 @@ class NodeChoice(msgspec.Struct):
 
 
 class Ledger:
-    """All contributions of a run. Kept as plain tuples until somebody asks."""
+    """All score changes of a scheduler run, stored as plain tuples until they are queried."""
 
     __slots__ = ("_bans", "_choices", "_names", "_rows", "changed", "ignored", "nowhere", "orders")
 
     def __init__(self) -> None:
         self._rows: list[tuple[str, int, str, str, int, int]] = []
         self._bans: dict[int, list[int]] = {}
-        """By the position of a row that stands for bans from several nodes: the indices of these."""
+        """The node indices of each row that bans a resource from several nodes, by row position."""
         self._choices: dict[str, tuple[int, str, tuple[tuple[int, int], ...]]] = {}
         self._names: list[str] = []
         self.orders: list[tuple[str, str, str, str, str]] = []
-        """(constraint, resource, task, later resource, later task): what configured orders ask for."""
+        """The configured orderings, as (constraint, first resource, first task, then resource, then task)."""
         self.ignored: list[tuple[str, str]] = []
-        """(resource, constraint): colocations without effect, because they would have left no node."""
+        """The colocations that were ignored because they would have excluded every node, as (resource, constraint)."""
         self.changed: set[str] = set()
-        """Resources that restart because their definition is not that of the recorded operation any more."""
+        """The resources that restart because their definition differs from the recorded operation."""
         self.nowhere: dict[str, tuple[str, str]] = {}
-        """By resource: the clone of which it needs an instance that is not there, and the colocation (or "") that says
-        so."""
+        """For each resource that lacks a matching instance of an interleaved clone, the clone id and colocation id.
+
+        The colocation id is empty if an ordering requires the instance.
+        """
 
     def record(self, resource: str, index: int, source: str, constraint: str, amount: int, result: int) -> None:
-        """Note one change of the score of `resource` on the node with this index."""
+        """Record a change to a resource's score on the node with this index."""
         self._rows.append((resource, index, source, constraint, amount, result))
 
     def record_bans(self, resource: str, indices: list[int], source: str, constraint: str) -> None:
-        """Note that a resource is banned from several nodes for one reason."""
+        """Record that a resource is banned from several nodes for the same reason."""
         self._bans[len(self._rows)] = indices
         self._rows.append((resource, -1, source, constraint, MINUS_INFINITY, MINUS_INFINITY))
 
     def choose(self, resource: str, index: int, rule: str, tied: tuple[tuple[int, int], ...]) -> None:
-        """Note how a primitive got its node (see `NodeChoice`); the last choice counts."""
+        """Record how a primitive's node was chosen, replacing any earlier record. See `NodeChoice`."""
         self._choices[resource] = (index, rule, tied)
 
     def choice(self, resource: str) -> NodeChoice | None:
-        """Return how a primitive got its node; None where there was nothing to choose."""
+        """Return how a primitive's node was chosen, or None if no choice was made."""
         found = self._choices.get(resource)
         if found is None:
             return None
@@ -88,7 +90,7 @@ class Ledger:
         return NodeChoice(self._names[index], rule, tuple((self._names[place], count) for place, count in tied))
 
     def name_nodes(self, names: list[str]) -> None:
-        """Tell the names behind the node indices."""
+        """Set the node name for each node index."""
         self._names = names
 
     def explain(self, resource: str, node: str | None = None) -> list[Contribution]:
@@ -97,7 +99,7 @@ class Ledger:
         return [row for row in rows if node is None or row.node == node]
 
     def contributions(self, resources: set[str]) -> dict[str, list[Contribution]]:
-        """Return, for each of some resources, all contributions to its scores in order."""
+        """Return the score contributions of each of the given resources, in order."""
         found: dict[str, list[Contribution]] = {resource: [] for resource in resources}
         names = self._names
         for position, (resource, index, source, constraint, amount, result) in enumerate(self._rows):
@@ -108,7 +110,7 @@ class Ledger:
 
 
 def contribute(cluster: Cluster, resource: Resource, index: int, amount: int, source: str, constraint: str) -> None:
-    """Add to the score of an entry that exists."""
+    """Add to a resource's score on one of its allowed nodes, and record the change."""
     scores = resource.placement.allowed.scores
     result = add_scores(scores[index], amount)
     if amount:
@@ -117,14 +119,14 @@ def contribute(cluster: Cluster, resource: Resource, index: int, amount: int, so
 
 
 def set_score(cluster: Cluster, resource: Resource, index: int, score: int, source: str, constraint: str) -> None:
-    """Replace a score (creating the entry): a ban, or the score with which an entry begins."""
+    """Set a resource's score on a node, adding the node to its table if necessary, and record the change."""
     if resource.placement.allowed.scores[index] != score:
         cluster.ledger.record(resource.id, index, source, constraint, score, score)
         resource.placement.allowed.scores[index] = score
 
 
 def ban_from(cluster: Cluster, resource: Resource, indices: list[int], source: str, constraint: str) -> None:
-    """Set the scores of some nodes, for which there are entries, to never."""
+    """Set a resource's score to -INFINITY on some of its allowed nodes."""
     scores = resource.placement.allowed.scores
     banned = [index for index in indices if scores[index] != MINUS_INFINITY]
     if banned:
@@ -134,7 +136,7 @@ def ban_from(cluster: Cluster, resource: Resource, indices: list[int], source: s
 
 
 def replace_scores(cluster: Cluster, resource: Resource, scores: list[int], source: str, constraint: str) -> None:
-    """Take a table of scores that was computed on a copy, and note what it changes."""
+    """Replace a resource's scores with ones that were computed on a copy, and record the differences."""
     old = resource.placement.allowed.scores
     for index, score in enumerate(scores):
         before = old[index]
@@ -145,7 +147,7 @@ def replace_scores(cluster: Cluster, resource: Resource, scores: list[int], sour
 
 
 def note_restored(cluster: Cluster, resource: Resource, scores: list[int]) -> None:
-    """Note that a table becomes again what it was: everything since that score was reached counts no longer."""
+    """Record that a resource's scores are rolled back to earlier values, which cancels the changes since then."""
     if scores == resource.placement.allowed.scores:
         return
     for index, score in enumerate(scores):
@@ -154,7 +156,7 @@ def note_restored(cluster: Cluster, resource: Resource, scores: list[int]) -> No
 
 
 def note_without_partner(cluster: Cluster, resource: Resource, clone: Resource, constraint: str = "") -> None:
-    """Note that a resource and all below it get no node, for want of an instance of a clone that it belongs with."""
+    """Record that a resource and its descendants cannot run because a clone has no matching instance."""
     cluster.ledger.nowhere[resource.id] = (clone.id, constraint)
     for child in resource.children:
         note_without_partner(cluster, child, clone, constraint)
@@ -163,7 +165,7 @@ def note_without_partner(cluster: Cluster, resource: Resource, clone: Resource, 
 def add_on_node(
     cluster: Cluster, resource: Resource, node: Node, amount: int, source: str, constraint: str = ""
 ) -> None:
-    """Add a score for a resource and everything below it; an entry begins as the node's global one."""
+    """Add to the score of a resource and its descendants on a node. A new entry starts at the node's base score."""
     for child in resource.children:
         add_on_node(cluster, child, node, amount, source, constraint)
     table = resource.placement.allowed
@@ -176,18 +178,18 @@ def add_on_node(
 
 
 def ban(cluster: Cluster, resource: Resource, node: Node, source: str, constraint: str = "") -> None:
-    """Keep a resource and everything below it off a node."""
+    """Ban a resource and its descendants from a node."""
     add_on_node(cluster, resource, node, MINUS_INFINITY, source, constraint)
 
 
 def ban_everywhere(cluster: Cluster, resource: Resource, source: str, constraint: str = "") -> None:
-    """Keep a resource and everything below it off all nodes, also those that it had no entry for."""
+    """Ban a resource and its descendants from all nodes, including those that are not yet in their score tables."""
     for node in cluster.nodes:
         add_on_node(cluster, resource, node, MINUS_INFINITY, source, constraint)
 
 
 def fresh_banned_table(cluster: Cluster, resource: Resource, source: str, constraint: str = "") -> None:
-    """Replace a resource's own table by one that bans it from every node."""
+    """Reset a resource's score table so that it bans every node. Descendants are not affected."""
     for node in cluster.nodes:
         set_score(cluster, resource, node.index, MINUS_INFINITY, source, constraint)
         resource.placement.allowed.modes[node.index] = node.mode

@@ -1,4 +1,4 @@
-"""What a run leaves out because nothing has changed for it, and what the others feel of it: how full the nodes are."""
+"""Account for the node load and capacity of the resources that an incremental scheduler run skips."""
 
 from __future__ import annotations
 
@@ -13,15 +13,18 @@ if TYPE_CHECKING:
     from pengine.run.working import Node
 
 Place = tuple[int, ...]
-"""When an outermost resource is assigned: by priority (negated, so that the highest is first), under a placement
-strategy then by its `Standing`, then as configured."""
+"""The sort key for the assignment order of top-level resources.
+
+It consists of the negated priority, the `Standing` rank if a placement strategy is set, and the position in the
+configuration.
+"""
 
 
 class Standing(msgspec.Struct):
-    """The scores by which an outermost resource gets its turn under a placement strategy.
+    """The scores that determine when a top-level resource is assigned under a placement strategy.
 
-    `here`: on the node that it has; `scores`: by the indices of nodes; `follows`: whether those of another resource
-    are in them, which has none on a node that can't be used.
+    `here` is its score on its current node, and `scores` holds its scores by node index. `follows` is true if they
+    include the scores of a colocation primary, which are -INFINITY on unavailable nodes.
     """
 
     here: int
@@ -29,16 +32,16 @@ class Standing(msgspec.Struct):
     follows: bool
 
     def rank(self, order: Sequence[int], usable: Sequence[bool]) -> Place:
-        """Return what is lower for those that choose earlier. `order`: the indices of the nodes, the best first."""
+        """Return a sort key that is lower for resources assigned earlier. `order` lists node indices, best first."""
         scores, follows = self.scores, self.follows
         return -self.here, *[-scores[index] if usable[index] or not follows else -MINUS_INFINITY for index in order]
 
 
 class Claim(msgspec.Struct):
-    """What an outermost resource is to the others under a placement strategy.
+    """The effect of a skipped top-level resource on other resources under a placement strategy.
 
-    `used`: the utilization of its primitives, by the index of their node; `primary`: the outermost resource that it has
-    to be with, which is assigned no later; `load_points`: the indices of nodes on which it would wait for room.
+    `used` is its utilization by node index. `primary` is the top-level resource that it is colocated with, which is
+    assigned no later. `load_points` holds the indices of the nodes on which it would wait for `load_stopped`.
     """
 
     standing: Standing
@@ -48,7 +51,7 @@ class Claim(msgspec.Struct):
 
 
 class LeftOutResource(msgspec.Struct):
-    """An outermost resource that is left out. `taken`: how many primitives have which node, by its index."""
+    """A top-level resource that the run skips. `taken` is the number of its primitives on each node, by index."""
 
     name: str
     place: Place
@@ -56,42 +59,42 @@ class LeftOutResource(msgspec.Struct):
     claim: Claim | None = None
 
     def without(self, nodes: Collection[int]) -> LeftOutResource:
-        """Return it with nothing on the nodes that have these indices."""
+        """Return a copy that has no primitives on the nodes with these indices."""
         taken = {index: count for index, count in self.taken.items() if index not in nodes}
         return LeftOutResource(self.name, self.place, taken, self.claim)
 
 
 class LeftOut:
-    """All that a run leaves out.
+    """The resources that an incremental run skips.
 
-    Where several nodes are equally good, the one with fewer resources is chosen, or with more room; so what is left out
-    has to count on its nodes from the moment on at which it would have been assigned.
+    Ties between nodes are broken by resource count or free capacity. A skipped resource must therefore count towards
+    its nodes from the point at which a full run would have assigned it.
     """
 
     __slots__ = ("_position", "_waiting", "configured", "crowded")
 
     def __init__(self, left_out: list[LeftOutResource], configured: dict[str, int]) -> None:
-        """`configured` are the positions of all outermost resources in the configuration."""
+        """`configured` gives the position of every top-level resource in the configuration."""
         self._waiting = sorted(((resource.place, resource) for resource in left_out), key=_place)
         self._position = 0
         self.configured = configured
         self.crowded: set[str] = set()
-        """Those whose room others have taken, and which so can't be left out."""
+        """The resources that cannot be skipped after all, because others have used up their capacity."""
 
     def __bool__(self) -> bool:
-        """Say whether anything is left out."""
+        """Return whether any resource is skipped."""
         return bool(self._waiting)
 
     def place_of(self, identifier: str, priority: int, rank: Place = ()) -> Place:
-        """Return when a resource of the run is assigned; what is not configured comes last."""
+        """Return a resource's sort key in the assignment order. Among equals, removed resources come last."""
         return -priority, *rank, self.configured.get(identifier, len(self.configured))
 
     def load_points(self) -> set[int]:
-        """Return the indices of the nodes on which any of them would wait for room."""
+        """Return the indices of the nodes on which a skipped resource would wait for `load_stopped`."""
         return set().union(*{one.claim.load_points for _, one in self._waiting if one.claim is not None})
 
     def rank(self, order: Sequence[int], usable: Sequence[bool]) -> None:
-        """Put them into the order of a placement strategy; see `Standing.rank`."""
+        """Sort the skipped resources into the assignment order of a placement strategy. See `Standing.rank`."""
         claims = {one.name: (one.claim, -one.place[0]) for _, one in self._waiting if one.claim is not None}
         places: dict[str, Place] = {}
         for name, (claim, priority) in claims.items():
@@ -103,7 +106,7 @@ class LeftOut:
         self._waiting = sorted(((places[one.name], one) for _, one in self._waiting), key=_place)
 
     def settle(self, nodes: list[Node], before: Place | None) -> None:
-        """Let those count that would have been assigned before a place (None: all)."""
+        """Add to the nodes the load of the skipped resources that sort before `before`, or of all if it is None."""
         while self._position < len(self._waiting):
             place, resource = self._waiting[self._position]
             if before is not None and place >= before:

@@ -1,4 +1,4 @@
-"""What the nodes have of one node attribute, side by side."""
+"""The values of one node attribute on all nodes."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import msgspec
 
 
 class NodeValues(msgspec.Struct):
-    """By node index the value of a node attribute; whether no two nodes have the same one, for any resource."""
+    """A node attribute's values by node index. `distinct` is true if no two nodes share a value for any resource."""
 
     values: list[str | None]
     distinct: bool

@@ -1,4 +1,4 @@
-"""Builds the nodes of a run from the configuration, and what rules may know of them."""
+"""Build the nodes of a scheduler run, with their attributes, capacity and health scores."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _UTILIZATION_MAX = 2_147_483_647
 
 
 def build_nodes(cluster: Cluster) -> None:
-    """Make the configured nodes, then those that remote and guest resources bring."""
+    """Create the configured nodes, followed by the remote and guest nodes that resources define."""
     for definition in cluster.state.nodes:
         kind = "remote" if definition.kind == "remote" else "cluster"
         node = add_node(cluster, definition.id, definition.name, kind, definition.score)
@@ -41,7 +41,7 @@ def build_nodes(cluster: Cluster) -> None:
 
 
 def add_node(cluster: Cluster, identifier: str, name: str, kind: str, score: int) -> Node:
-    """Make a node and put it in its place in the list; tables that exist already get room for it."""
+    """Create a node, insert it into the sorted node list, and extend all existing score tables."""
     node = Node(len(cluster.nodes_by_index), identifier, name, kind, score)
     cluster.nodes_by_index.append(node)
     insort_left(cluster.nodes, node, key=_place)
@@ -51,7 +51,7 @@ def add_node(cluster: Cluster, identifier: str, name: str, kind: str, score: int
     for resource in cluster.by_id.values():
         resource.placement.allowed.grow(places)
     for resource in cluster.resources:
-        # What was removed may have the name of something that is configured.
+        # by_id can miss a resource, because a removed resource may have the same id as a configured one.
         _grow_tables(resource, places)
     _add_builtin_attributes(cluster, node)
     return node
@@ -64,7 +64,7 @@ def _grow_tables(resource: Resource, places: int) -> None:
 
 
 def find_node(cluster: Cluster, identifier: str | None, name: str | None) -> Node | None:
-    """Return the node with this id, else with this name."""
+    """Find a node by id or, failing that, by name."""
     node = cluster.node_by_id.get(identifier.lower()) if identifier is not None else None
     if node is None and name is not None:
         node = cluster.node_by_name.get(name.lower())
@@ -72,7 +72,7 @@ def find_node(cluster: Cluster, identifier: str | None, name: str | None) -> Nod
 
 
 def add_attributes(cluster: Cluster, node: Node, block: NameValueBlock, *, overwrite: bool) -> None:
-    """Give a node the attributes of some sets; transient ones replace what is there."""
+    """Add attributes to a node. With `overwrite`, as for transient attributes, they replace existing values."""
     values = evaluate(block, cluster.context)
     site_was_set = "site-name" in values
     if overwrite:
@@ -84,7 +84,7 @@ def add_attributes(cluster: Cluster, node: Node, block: NameValueBlock, *, overw
 
 
 def utilization_of(block: NameValueBlock, cluster: Cluster) -> dict[str, int]:
-    """Return capacities or needs as whole numbers; what is not a number counts as 0."""
+    """Return utilization attributes as integers. Non-numeric values count as 0."""
     return {
         name: max(-_UTILIZATION_MAX, min(_UTILIZATION_MAX, leading_integer(value) or 0))
         for name, value in evaluate(block, cluster.context).items()
@@ -92,7 +92,7 @@ def utilization_of(block: NameValueBlock, cluster: Cluster) -> dict[str, int]:
 
 
 def apply_node_health(cluster: Cluster) -> None:
-    """Turn the health of nodes into location constraints, before all configured ones."""
+    """Convert node health scores into location constraints that precede the configured ones."""
     options = cluster.options
     strategy = options.health_strategy
     if strategy == "none":
@@ -113,7 +113,7 @@ def apply_node_health(cluster: Cluster) -> None:
 
 
 def health_colours(cluster: Cluster) -> dict[str, int]:
-    """Return what red, yellow and green stand for under the strategy in force."""
+    """Return the scores of red, yellow and green under the configured node-health-strategy."""
     options = cluster.options
     strategy = options.health_strategy
     if strategy == "migrate-on-red":
@@ -160,7 +160,7 @@ def _add_builtin_attributes(cluster: Cluster, node: Node) -> None:
 
 
 def _add_remote_nodes(cluster: Cluster, definition: ResourceDefinition) -> None:
-    """Make the nodes behind a remote connection or a guest (also in groups, not in clones)."""
+    """Create the remote or guest nodes that a primitive or group defines. Clones cannot define nodes."""
     if definition.tag == "primitive":
         if definition.type == "remote" and definition.provider == "pacemaker":
             name: str | None = definition.id
@@ -174,9 +174,10 @@ def _add_remote_nodes(cluster: Cluster, definition: ResourceDefinition) -> None:
 
 
 def health_state(cluster: Cluster, node: Node) -> int:
-    """Return how healthy a node's attributes say it is: negative red, 0 yellow, positive green; the worst one counts.
+    """Return a node's worst health attribute: negative for red, 0 for yellow, positive for green.
 
-    A number is red up to what red stands for, yellow up to what yellow stands for where that is not the same as green.
+    A numeric value is red if it is at most the red score. It is yellow if it is at most the yellow score, unless yellow
+    and green have the same score.
     """
     if cluster.options.health_strategy == "none":
         return 1

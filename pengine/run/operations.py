@@ -1,4 +1,4 @@
-"""What the configuration says about an operation: its settings, and what its failure leads to.
+"""Determine the effective meta attributes and failure policy of an operation.
 
 Source: Pacemaker Explained, "Operation properties".
 """
@@ -50,7 +50,7 @@ _ON_FAIL = {
 def find_operation(
     resource: Resource, task: str, interval_ms: int, include_disabled: bool
 ) -> OperationDefinition | None:
-    """Return the configured operation with this name and interval; the first of several counts."""
+    """Return the first configured operation with this name and interval, or None."""
     for operation in resource.definition.operations:
         same = operation.name == task and operation.interval_ms == interval_ms
         if same and (include_disabled or operation.enabled):
@@ -59,7 +59,7 @@ def find_operation(
 
 
 def find_action_operation(resource: Resource, key: str, task: str, interval_ms: int) -> OperationDefinition | None:
-    """Return the operation whose settings an action takes, with the fall-backs for migration and notify."""
+    """Return the configured operation for an action, falling back to `migrate` or `notify` where applicable."""
     operation = find_operation(resource, task, interval_ms, True)
     if operation is not None:
         return operation
@@ -78,10 +78,10 @@ def operation_meta(
     operation: OperationDefinition | None,
     node: Node | None,
 ) -> dict[str, str]:
-    """Return the settings of an operation as they appear with an action (timeout in milliseconds).
+    """Return the meta attributes for an action, with the timeout in milliseconds.
 
-    `operation` is the one that is configured for this, if any. They are the same on all nodes, except of fence devices,
-    and for all instances of a clone, so they are worked out once.
+    `operation` is the matching configured operation, if any. Except for fence devices, the result is the same for all
+    nodes and clone instances, so it is cached.
     """
     if resource.is_fence_device:
         return _operation_meta(cluster, resource, task, interval_ms, operation, node)
@@ -148,7 +148,7 @@ def _probe_timeout(resource: Resource) -> str | None:
 
 
 def _check_on_fail(cluster: Cluster, resource: Resource, task: str, interval_ms: int, meta: dict[str, str]) -> None:
-    """Drop an on-fail that the operation can't have; find the one of a demote."""
+    """Remove an on-fail value that is invalid for the operation, and derive the default for a demote."""
     value = meta.get("on-fail", "").lower()
     if task == "stop" and value in ("standby", "demote", "stop"):
         del meta["on-fail"]
@@ -193,7 +193,7 @@ def _set_start_delay(cluster: Cluster, interval_ms: int, meta: dict[str, str]) -
 
 
 def on_fail(cluster: Cluster, resource: Resource, task: str, interval_ms: int, value: str | None) -> int:
-    """Return what a failure of the operation leads to. `value` is the setting that passed the check."""
+    """Return the failure policy of an operation. `value` is its validated on-fail setting."""
     lowered = value.lower() if value is not None else None
     needs_reset = (
         resource.is_connection
@@ -219,7 +219,7 @@ def on_fail(cluster: Cluster, resource: Resource, task: str, interval_ms: int, v
 
 
 def role_after_failure(resource: Resource, task: str, reaction: int) -> int:
-    """Return the role that the resource is left with once the failure has been dealt with."""
+    """Return the role that a resource should have after recovery from a failure."""
     if reaction == STOP:
         return STOPPED
     if reaction == RESET_REMOTE and resource.settings.reconnect_interval_ms:

@@ -1,4 +1,4 @@
-"""What a run says between the scores: what nodes can hold, what resources take of it, and notices."""
+"""The capacity, utilization and notice lines that crm_simulate prints between the scores."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ ORIGINAL, REMAINING = "Original", "Remaining"
 
 
 class FreeCapacity(msgspec.Struct):
-    """What a node has left to give, at the beginning (`comment` Original) or at the end (Remaining)."""
+    """A node's free capacity before assignment (`comment` is "Original") or after it ("Remaining")."""
 
     comment: str
     node: str
@@ -21,7 +21,7 @@ class FreeCapacity(msgspec.Struct):
 
 
 class Use(msgspec.Struct):
-    """What a primitive takes of the node that it was assigned to."""
+    """The capacity that a primitive uses on its assigned node."""
 
     resource: str
     node: str
@@ -29,7 +29,7 @@ class Use(msgspec.Struct):
 
 
 class Notice(msgspec.Struct):
-    """A sentence about what is about to be done, or need not be."""
+    """A line of crm_simulate output about an action that is scheduled or skipped."""
 
     text: str
 
@@ -38,5 +38,5 @@ PrintedText = FreeCapacity | Use | Notice
 
 
 def say(cluster: Cluster, text: PrintedText) -> None:
-    """Keep what came about at this point of the run, for those who look at scores and utilization."""
+    """Record a line for crm_simulate to print at the current position among the scores."""
     cluster.printed_texts.append((len(cluster.score_rows), text))

@@ -1,4 +1,4 @@
-"""What joins resources and actions with each other: constraints, wishes for an order, notifications, failures."""
+"""Data types for the constraints, orderings, notifications and failures of a scheduler run."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ if TYPE_CHECKING:
 
 
 class Notification(msgspec.Struct, eq=False):
-    """The pseudo actions around a task of a clone, and what the instances are told.
+    """The pseudo-actions before and after a clone's task, and the notification data for its instances.
 
-    Before a fencing nobody can be told: then there is no `pre`.
+    Fencing has no pre-notification, so `pre` is None in that case.
     """
 
     task: str
@@ -29,9 +29,9 @@ class Notification(msgspec.Struct, eq=False):
 
 
 class OrderingRequest(msgspec.Struct, eq=False):
-    """A wish that one thing come before another; resolved into edges once all actions exist.
+    """An ordering that is resolved into edges once all actions exist.
 
-    Each side is an action, or a resource with the key of an action.
+    Each side is either an action, or a resource and an operation key.
     """
 
     first_resource: Resource | None
@@ -81,7 +81,7 @@ class Colocation:
         self.explicit = explicit
 
     def has_influence(self, tested: Resource | None = None) -> bool:
-        """Say whether the dependent's preferences may move the primary (or the resource named)."""
+        """Return whether the dependent's node preferences may move the primary, or `tested` if given."""
         target = tested if tested is not None else self.primary
         if (
             self.dependent.is_connection
@@ -104,7 +104,7 @@ class Location:
         self.id = identifier
         self.resource = resource
         self.role = role
-        """UNKNOWN: for any role."""
+        """The role that the constraint applies to, or UNKNOWN for all roles."""
         self.mode = mode
         self.scores: dict[int, int] = {}
         self.rule: Rule | None = None
@@ -113,7 +113,7 @@ class Location:
 
 
 class TicketConstraint:
-    """A resource that needs a ticket."""
+    """A resource's dependency on a ticket."""
 
     __slots__ = ("id", "loss_policy", "resource", "role", "ticket")
 
@@ -126,7 +126,7 @@ class TicketConstraint:
 
 
 class FailedOperation(msgspec.Struct, eq=False):
-    """A recorded failure, for people to see."""
+    """A failed operation from the history, for status displays."""
 
     resource_id: str
     node: Node
@@ -134,10 +134,10 @@ class FailedOperation(msgspec.Struct, eq=False):
 
 
 class OperationDigests(msgspec.Struct):
-    """The digests that an operation would have now.
+    """The parameter digests of an operation under the current configuration.
 
-    They are calculated once for each operation of a resource on a node, for the first result that asks: that one
-    decides which parameters the restart digest covers, and whether there is any.
+    They are calculated once per operation, resource and node. The first history entry that needs them determines
+    whether there is a restart digest, and which parameters it covers.
     """
 
     full: str

@@ -1,4 +1,4 @@
-"""Builds the resources of a run from their definitions: meta-attributes, flags, instances, first entries.
+"""Build the resources of a scheduler run, with their meta attributes, clone instances and initial scores.
 
 Source: Pacemaker Explained, "Resource meta-attributes", "Clones".
 """
@@ -77,7 +77,7 @@ _IMPLICIT_STICKINESS = "1"
 
 
 def parse_role(text: str | None) -> int | None:
-    """Return the role that `text` names; absent is UNKNOWN, not a role's name is None."""
+    """Parse a role name. Return UNKNOWN if `text` is None, and None if it is invalid."""
     if text is None:
         return UNKNOWN
     return _ROLES.get(text.lower())
@@ -87,7 +87,7 @@ BundleBuilder = Callable[[Cluster, Resource], bool]
 
 
 def build_resources(cluster: Cluster, build_bundle: BundleBuilder) -> None:
-    """Make all configured resources, then order them by priority."""
+    """Create all configured resources and sort them by priority."""
     definitions = list(cluster.state.resources)
     known = {definition.id for definition in definitions}
     for definition in cluster.state.resources:
@@ -108,10 +108,10 @@ def build_resource(
     build_bundle: BundleBuilder | None = None,
     twin: Resource | None = None,
 ) -> Resource | None:
-    """Make a resource and all below it; None where the definition can't be used.
+    """Create a resource and its descendants. Return None if the definition is unusable.
 
-    `number` is that of the clone instance which the resource is, or is a part of; `twin` is the same in another
-    instance, as long as nothing but its id makes a difference.
+    `number` is the clone instance that the resource belongs to. `twin` is the equivalent resource in another instance,
+    whose settings are copied instead of being evaluated again.
     """
     kind = _KINDS.get(definition.tag)
     if kind is None:
@@ -154,7 +154,7 @@ def build_resource(
 
 
 def _take_flags(resource: Resource, twin: Resource) -> None:
-    """Give an instance, or a part of one, what its meta-attributes made of its twin."""
+    """Copy the evaluated settings from the equivalent resource in another clone instance."""
     resource.meta = twin.meta.copy()
     resource.meta["id"] = resource.id
     resource.parameter_cache = twin.parameter_cache
@@ -179,7 +179,7 @@ def _take_flags(resource: Resource, twin: Resource) -> None:
 
 
 def rule_context(cluster: Cluster, resource: Resource, node: Node | None = None) -> RuleContext:
-    """Return what a rule about this resource may look at."""
+    """Return the context for evaluating a resource's rules, optionally on a node."""
     return RuleContext(
         now=cluster.now,
         zone=cluster.state.zone,
@@ -194,7 +194,7 @@ def rule_context(cluster: Cluster, resource: Resource, node: Node | None = None)
 def evaluate_for(
     cluster: Cluster, block: NameValueBlock, resource: Resource, node: Node | None = None
 ) -> dict[str, str]:
-    """Return the values of sets of a resource, as they are on a node or without one."""
+    """Evaluate a resource's name/value sets, optionally for a specific node."""
     if not block.sets:
         return {}
     if not block.has_rules:
@@ -206,9 +206,9 @@ def evaluate_for(
 
 
 def parameters_on(cluster: Cluster, resource: Resource, node: Node | None) -> dict[str, str]:
-    """Return the resource's parameters on a node: its own, then its ancestors'.
+    """Return a resource's parameters on a node, including those inherited from its ancestors.
 
-    The result is shared and must not be changed.
+    The result is shared and must not be modified.
     """
     key = node.index if node is not None and parameters_differ(resource) else -1
     cached = resource.parameter_cache.get(key)
@@ -221,7 +221,7 @@ def parameters_on(cluster: Cluster, resource: Resource, node: Node | None) -> di
 
 
 def parameters_differ(resource: Resource) -> bool:
-    """Say whether the parameters of a resource may be others on other nodes."""
+    """Return whether a resource's parameters can differ between nodes."""
     current: Resource | None = resource
     while current is not None:
         if current.definition.parameters.per_node:
@@ -297,7 +297,7 @@ def _set_timeouts(cluster: Cluster, resource: Resource) -> None:
 
 
 def target_role(resource: Resource) -> int:
-    """Return the role beyond which the resource may not go; UNKNOWN where there is no limit."""
+    """Return the highest role that target-role allows, or UNKNOWN if it sets no limit."""
     role = parse_role(resource.meta.get("target-role"))
     if role is None or role in (UNKNOWN, STARTED):
         return UNKNOWN
@@ -333,7 +333,7 @@ def _requires(cluster: Cluster, resource: Resource) -> int:
 
 
 def _build_children(cluster: Cluster, resource: Resource, number: int | None, twin: Resource | None) -> bool:
-    """Make what is below a group or clone; False where nothing usable is there."""
+    """Create a group's members or a clone's instances. Return False if the resource is unusable."""
     if resource.kind == PRIMITIVE:
         if resource.settings.promotable and resource.standard != "ocf":
             cluster.note(f"resource {resource.id} is ignored: only class ocf can be promoted", resource.id)
@@ -345,7 +345,7 @@ def _build_children(cluster: Cluster, resource: Resource, number: int | None, tw
         for position, definition in enumerate(resource.definition.children):
             if definition.tag != "primitive":
                 continue
-            # Of a twin all members were made: it would not be one otherwise.
+            # The positions match, because an instance is used as a twin only if all its members were created.
             inner = twin.children[position] if twin is not None else None
             child = build_resource(cluster, definition, resource, number, twin=inner)
             if child is not None:
@@ -393,12 +393,12 @@ def _build_departing(cluster: Cluster, clone: Resource, departure: Departure) ->
 
 
 def _is_typical(instance: Resource) -> bool:
-    """Say whether other instances are made like this one: all its members could be made."""
+    """Return whether all members of a clone instance were created, so that other instances can copy it."""
     return len(instance.children) == len(instance.definition.children)
 
 
 def _make_anonymous(cluster: Cluster, clone: Resource) -> None:
-    """Take uniqueness from a clone whose class of agent cannot tell instances apart."""
+    """Make a clone anonymous, because its agent class cannot distinguish instances."""
     clone.settings.unique = False
     clone.settings.anonymous_class = True
     clone.meta["globally-unique"] = "true"
@@ -408,13 +408,13 @@ def _make_anonymous(cluster: Cluster, clone: Resource) -> None:
 
 
 def add_instance(cluster: Cluster, clone: Resource, number: int, twin: Resource | None = None) -> Resource | None:
-    """Make one more instance of a clone; beyond clone-max it is a removed one. For `twin` see `build_resource`."""
+    """Add an instance to a clone. Beyond clone-max, it is marked as removed. For `twin`, see `build_resource`."""
     template = next(item for item in clone.definition.children if item.tag in ("primitive", "group"))
     instance = build_resource(cluster, template, clone, number, twin=twin)
     if instance is None:
         return None
     if clone.settings.anonymous_class:
-        # Each instance is found to need this as it is made, which takes uniqueness from those before it.
+        # The limitation is detected as each instance is created, and then makes all earlier instances anonymous.
         for earlier in clone.children:
             _mark_anonymous(earlier)
         _mark_incapable(instance)
@@ -439,7 +439,7 @@ def _mark_incapable(resource: Resource) -> None:
 
 
 def mark_removed(resource: Resource) -> None:
-    """Flag a resource and all below it as no longer configured."""
+    """Mark a resource and its descendants as no longer configured."""
     resource.removed = True
     for child in resource.children:
         mark_removed(child)
@@ -462,13 +462,13 @@ def _add_default_entries(cluster: Cluster, resource: Resource) -> None:
         return
     _add_missing_entries(cluster, resource)
     if resource.kind == BUNDLE:
-        # Its replicas bring nodes, which what was made before them does not have; all else has its entries already.
+        # Each replica adds a node, which is missing from the tables of the bundle's earlier children.
         for child in resource.children:
             _add_below(cluster, child)
 
 
 def _add_below(cluster: Cluster, resource: Resource) -> None:
-    """Complete the entries of a resource and all below it, but for what has its own places only."""
+    """Add missing nodes to the score tables of a resource and its descendants, unless discovery is exclusive."""
     if resource.placement.exclusive_discovery:
         return
     for child in resource.children:
@@ -488,7 +488,7 @@ def _add_missing_entries(cluster: Cluster, resource: Resource) -> None:
 
 
 def _implicit_connections(definition: ResourceDefinition, known: set[str]) -> list[ResourceDefinition]:
-    """Return the connections of the guests that a primitive (or a group's members) launch."""
+    """Return the connection resources for the guest nodes that a primitive or a group's members define."""
     if definition.tag == "group":
         return [item for child in definition.children for item in _implicit_connections(child, known)]
     if definition.tag != "primitive":
@@ -528,7 +528,7 @@ def _connection(launcher: str, values: dict[str, str]) -> ResourceDefinition:
 
 
 def connection_operation(name: str, task: str, interval: str, timeout: str) -> OperationDefinition:
-    """Return an operation of an implicit resource; without a timeout the default holds."""
+    """Return an operation definition for an implicit resource. An empty `timeout` selects the default."""
     attributes = {"name": task, "interval": interval}
     if timeout:
         attributes["timeout"] = timeout
@@ -544,7 +544,7 @@ def connection_operation(name: str, task: str, interval: str, timeout: str) -> O
 
 
 def _link_launchers(cluster: Cluster) -> None:
-    """Tie resources to what launches them, and remote nodes to their connections."""
+    """Link resources to their containers or virtual machines, and remote nodes to their connections."""
     for resource in list(cluster.by_id.values()):
         if resource.kind != PRIMITIVE:
             continue
@@ -559,7 +559,7 @@ def _link_launchers(cluster: Cluster) -> None:
 
 
 def link_connection(cluster: Cluster, connection: Resource) -> None:
-    """Tie a remote or guest node to its connection."""
+    """Link a remote or guest node to its connection resource."""
     node = cluster.node_by_id.get(connection.id.lower())
     if node is None:
         return

@@ -1,4 +1,4 @@
-"""The scores that people may ask to see, as they were when something was decided by them."""
+"""Snapshots of scores at the time of each assignment, for `crm_simulate --show-scores`."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ if TYPE_CHECKING:
     from pengine.run.working import Node
 
 ScoreLine = tuple[str, str, str | None, int]
-"""(function, resource id, node name or None, score)."""
+"""One displayed score, as (function name, resource id, node name or None, score)."""
 
 PROMOTION = "promotion"
 
 
 class ScoreRow(msgspec.Struct):
-    """A resource's scores on all nodes, by node index; of `PROMOTION` the one score of an instance, and its node."""
+    """A resource's scores by node index. A `PROMOTION` row holds one instance's promotion score and node."""
 
     function: str
     resource: str
@@ -28,7 +28,7 @@ class ScoreRow(msgspec.Struct):
 
 
 def lines_of(rows: Sequence[ScoreRow], nodes: list[Node]) -> Iterator[ScoreLine]:
-    """Return the scores one by one, in the order of the rows and, in each, of the nodes."""
+    """Yield the individual scores, ordered by row and then by node."""
     for row in rows:
         if row.function == PROMOTION:
             yield row.function, row.resource, row.node, row.scores[0]

@@ -1,4 +1,4 @@
-"""Where a resource may be: by node what speaks for it, how often it was chosen, and whether to look there first."""
+"""The table of a resource's allowed nodes and their scores."""
 
 from __future__ import annotations
 
@@ -8,18 +8,18 @@ from pengine.vocabulary import ABSENT, PROBE_ALWAYS
 
 
 class Table(msgspec.Struct):
-    """A resource's allowed nodes: by node index the score, how often it was chosen, the probe mode."""
+    """A resource's allowed nodes: the score, assignment count and probe mode for each node index."""
 
     scores: list[int]
     counts: list[int]
     modes: list[int]
 
     def copy(self) -> Table:
-        """Return an independent table of the same contents."""
+        """Return an independent copy of the table."""
         return Table(self.scores[:], self.counts[:], self.modes[:])
 
     def grow(self, places: int) -> None:
-        """Make room for so many nodes."""
+        """Extend the table to `places` nodes. The new nodes are not allowed yet."""
         while len(self.scores) < places:
             self.scores.append(ABSENT)
             self.counts.append(0)
@@ -27,5 +27,5 @@ class Table(msgspec.Struct):
 
 
 def empty_table(size: int) -> Table:
-    """Return a table without any entry, for so many nodes."""
+    """Return a table for `size` nodes in which no node is allowed."""
     return Table([ABSENT] * size, [0] * size, [PROBE_ALWAYS] * size)

@@ -1,6 +1,6 @@
-"""What each stage of a decision finds out about a resource: written by that stage alone, and read by later ones.
+"""The fields of a resource, grouped by the scheduler stage that writes them. Later stages only read them.
 
-tests/unit/pengine/test_stages.py holds them to it, and names the exceptions.
+tests/unit/pengine/test_stages.py enforces this rule and lists its exceptions.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class Settings:
-    """What meta attributes say of a resource. Written while it is built (`run.resources`), and read from then on."""
+    """The settings from a resource's meta attributes. They are written only while the resource is built."""
 
     __slots__ = (
         "allow_migrate",
@@ -69,7 +69,7 @@ class Settings:
 
 
 class Found:
-    """What the status says of a resource. Written by `status`, and read by all later stages."""
+    """A resource's current state, which `pengine.status` derives from the operation history."""
 
     __slots__ = (
         "blocked",
@@ -108,7 +108,7 @@ class Found:
 
 
 class Assignment:
-    """Where a resource goes, and how that was found. Written by `placement`, and read by `transition`."""
+    """A resource's scores, assigned node and next role, which `pengine.placement` determines."""
 
     __slots__ = (
         "allowed",
@@ -134,10 +134,10 @@ class Assignment:
         self.allowed = empty_table(size)
         self.exclusive_discovery = False
         self.unassigned = True
-        """True until its node has been decided (also when the decision is "nowhere")."""
+        """True until assignment has finished, whether or not it found a node."""
         self.assigning = False
         self.guard = False
-        """Set while its preferences are being added to another resource."""
+        """A recursion guard, set while the resource's preferences are being added to another resource."""
         self.assigned: Node | None = None
         self.assigned_score = 0
         self.postponed_to: Node | None = None
@@ -147,19 +147,19 @@ class Assignment:
         self.promotion_added = False
         self.promotion_ordered = False
         self.in_order = False
-        """For a clone: that its instances are in the order of their numbers."""
+        """Whether a clone's instances are currently sorted by number."""
         self.number = -1
-        """Of an instance, as soon as somebody has asked for it (see `placement.instances`)."""
+        """The cached clone instance number, or -1 if it has not been parsed yet."""
         self.members: dict[str, MemberPlaces] = {}
-        """For a promotable clone: by name where its instances, or their members, are (see `placement.promotion`)."""
+        """The cached locations of a promotable clone's instances or their members, by primitive name."""
         self.placed: list[dict[int, list[Resource]] | None] = [None, None]
-        """For a clone or bundle: by node index the instances that will be there, and those that are there now."""
+        """Two cached indexes of a clone's or bundle's instances: by assigned node and by current node."""
         self.placed_at = -1
-        """The count of `changes` for which `placed` holds."""
+        """The resource's change count for which `placed` is valid."""
 
 
 class Work:
-    """What is done about a resource. Written by `transition`, and by `resting` for what needs nothing."""
+    """A resource's scheduled actions. `pengine.transition` and `pengine.resting` write these fields."""
 
     __slots__ = (
         "actions",
@@ -180,17 +180,17 @@ class Work:
         self.actions_by_key: dict[str, list[Action]] = {}
         self.actions_by_task: dict[str, list[Action]] = {}
         self.changes = ChangeCount()
-        """How often actions of this resource, or of anything below it, have changed."""
+        """The number of changes to the actions of this resource and its descendants."""
         self.must_stop = False
         """For the launcher of a guest node: starts elsewhere rely on its stop, so it may not migrate live."""
         self.notifications: dict[str, Notification] = {}
-        """For a clone by task: what tells its instances before and after."""
+        """A clone's notifications, by task."""
         self.parts: dict[tuple[str, bool], InstanceActions] = {}
-        """For a clone or bundle by task: the actions of its instances (see `transition.effective_flags`)."""
+        """The cached actions of a clone's or bundle's instances, by task."""
         self.reload = False
         self.resting = False
-        """Nothing has to be done for it, nor for anything that it is tied to: it gets no actions (see `resting`)."""
+        """Whether the resource and all connected resources are in their desired state, so that it gets no actions."""
         self.resting_tasks: tuple[str, ...] = ()
-        """For a clone of which only some instances rest: the tasks of which these have no actions, but could."""
+        """The tasks for which a clone's skipped instances would have had optional actions."""
         self.shrinking = False
-        """For a clone: some instances have to be stopped, and nothing else has to be done for it (see `resting`)."""
+        """Whether a clone needs no actions other than stopping some of its instances."""

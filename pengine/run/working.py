@@ -1,10 +1,7 @@
-"""The working data of one run: nodes, resources, actions, and how they hang together.
+"""The node, resource and cluster objects that a scheduler run works on.
 
-Everything here is made by a run, changed by its stages, and thrown away with it. Classes have slots and
-plain fields; what they mean belongs to the stage that owns them and is said at the field.
-
-Lists of actions and of edges are kept oldest first; where the rules say "newest first" they are walked
-backwards.
+The objects exist for one run, and its stages update them. They use slots and plain fields. Lists of actions and edges
+are kept oldest first, and are iterated in reverse where the newest must come first.
 """
 
 from __future__ import annotations
@@ -76,7 +73,11 @@ __all__ = [
 
 
 class Node:
-    """A node in this run. `index` is its place in every table, `score` and `mode` its global entry."""
+    """A node in a scheduler run.
+
+    `index` is its position in every score table. `score` and `mode` are the initial score and probe mode for new table
+    entries.
+    """
 
     __slots__ = (
         "assigned_count",
@@ -116,7 +117,7 @@ class Node:
         self.name = name
         self.name_lower = name.lower()
         self.kind = kind
-        """cluster, remote, or container (guest and bundle nodes)."""
+        """The node type: "cluster", "remote", or "container" for guest and bundle nodes."""
         self.score = score
         self.mode = PROBE_ALWAYS
         self.attributes: dict[str, str] = {}
@@ -127,28 +128,28 @@ class Node:
         self.standby_on_fail = False
         self.pending = False
         self.discovery = True
-        """Whether it may be asked what runs there; its status may forbid that for a remote or guest node."""
+        """Whether resources may be probed on the node. This can be disabled for remote and guest nodes."""
         self.maintenance = False
         self.shutdown = False
         self.expected_up = False
         self.seen = False
         self.reset = False
-        """A remote or guest node that must be fenced before its connection is re-established."""
+        """Whether this remote or guest node must be fenced before its connection is re-established."""
         self.history_unpacked = False
         self.failures_recorded = False
-        """While its history is read: what `has_failures` says."""
+        """The result of `has_failures`, cached while the node's history is read."""
         self.connection: Resource | None = None
         self.status_attributes: dict[str, str] = {}
         self.running: list[Resource] = []
         self.assigned_count = 0
         self.priority = 0
         self.digests: dict[tuple[str, str, int], OperationDigests] = {}
-        """By resource, task and interval in milliseconds."""
+        """Cached parameter digests, by resource id, task and interval in milliseconds."""
         self.expired_entries: dict[tuple[str, str], bool] = {}
-        """Recurring operations whose failure has expired, so that they must be started anew."""
+        """The recurring operations that must be rescheduled because their failure has expired."""
 
     def has_failures(self) -> bool:
-        """Say whether any failure of any resource is recorded."""
+        """Return whether the node has a fail count for any resource."""
         return any(name.startswith(FAIL_COUNT) for name in self.attributes)
 
     @property
@@ -158,39 +159,40 @@ class Node:
 
     @property
     def may_run_something(self) -> bool:
-        """Of these: it has joined, and has not been stopped or fenced since."""
+        """Whether this remote or guest node has joined, and has not been stopped or fenced since."""
         return self.status_attributes.get("in_ccm", "0") not in ("0", "false")
 
     @property
     def is_known_down(self) -> bool:
-        """Of these: it has been stopped or fenced, and has not joined since."""
+        """Whether this remote or guest node has been stopped or fenced, and has not joined since."""
         return self.status_attributes.get("in_ccm") in ("0", "false")
 
     @property
     def is_awaited(self) -> bool:
-        """Of a remote node: it was lost and is empty. When it comes back nobody knows, so nothing waits for that."""
+        """Whether this is a lost remote node that is known to run no resources. No action waits for its return."""
         return self.kind == "remote" and self.status_attributes.get("emptied") == "1"
 
     @property
     def is_guest(self) -> bool:
-        """True for guest and bundle nodes: their connection has a launcher."""
+        """Whether this is a guest or bundle node, which runs inside another resource (its launcher)."""
         return self.connection is not None and self.connection.launcher is not None
 
     @property
     def is_missing(self) -> bool:
-        """Whether it is offline, and has neither left in good order nor was fenced. It may have been on its way out."""
+        """Whether the node is offline without having left cleanly or been fenced, even if it was shutting down."""
         return not self.online and (self.unclean or self.status_attributes.get("expected") == "member")
 
     @property
     def may_go_on_unseen(self) -> bool:
-        """Whether it is offline and not known to be down.
+        """Whether the node is offline but not known to be down.
 
-        Of a member that is out of its view, a controller that has just started knows nothing: the status is not kept.
+        The status section is not persistent, so a newly started controller knows nothing about nodes outside its
+        membership.
         """
         return not self.online and (self.unclean or self.status_attributes.get("expected") != "down")
 
     def available(self) -> bool:
-        """Say whether resources may run here, apart from any score."""
+        """Return whether the node's state allows it to run resources, regardless of scores."""
         return self.online and not (self.shutdown or self.unclean or self.standby or self.maintenance)
 
     def __repr__(self) -> str:
@@ -198,7 +200,7 @@ class Node:
 
 
 class Resource:
-    """A primitive, group, clone or bundle, or an instance of one, in this run."""
+    """A primitive, group, clone, bundle or clone instance in a scheduler run."""
 
     __slots__ = (
         "base_id",
@@ -240,9 +242,9 @@ class Resource:
     def __init__(self, identifier: str, kind: int, definition: ResourceDefinition, size: int) -> None:
         self.id = identifier
         self.base_id = definition.id
-        """The id in the configuration (without the number of an instance)."""
+        """The configured id, without an instance number."""
         self.history_id: str | None = None
-        """The name under which the history knows it, where that is another one."""
+        """The resource's name in the operation history, if it differs from `id`."""
         self.kind = kind
         self.definition = definition
         self.settings = Settings()
@@ -254,20 +256,20 @@ class Resource:
         self.type = definition.type
         self.is_fence_device = definition.standard.lower() == "stonith"
         self.not_run = bool(definition.not_run)
-        """Whether nothing is ever done with it, because there is no runner for its kind."""
+        """Whether the resource is never run, because Pacekeeper does not support its agent class."""
         self.is_connection = (
             kind == PRIMITIVE
             and definition.type == "remote"
             and definition.provider == "pacemaker"
             and not self.not_run
         )
-        """Whether it is the connection of a remote or guest node."""
+        """Whether the resource is the connection of a remote or guest node."""
         self.meta: dict[str, str] = {}
         self.parameter_cache: dict[int, dict[str, str]] = {}
         self.parent: Resource | None = None
         self.children: list[Resource] = []
         self.locations: list[Location] = []
-        """Location constraints of its own, oldest first (the newest is applied first)."""
+        """The resource's own location constraints, oldest first. They are applied in reverse order."""
         self.this_with: list[Colocation] = []
         self.with_this: list[Colocation] = []
         self.tickets: list[TicketConstraint] = []
@@ -279,16 +281,16 @@ class Resource:
 
         self.priority = 0
         self.located: dict[int, list[Resource]] = {}
-        """For a clone by node index: the instances that are there, or have an operation pending there."""
+        """A clone's instances that are active or have a pending operation, by node index."""
         self.occupied = 0
-        """For a clone while the history is read: how many of its instances, from the first on, are somewhere."""
+        """The number of a clone's leading instances that are already matched to a node, while histories are read."""
 
         self.launcher: Resource | None = None
         self.launched: list[Resource] = []
         self.replicas: list[BundleReplica] = []
-        """Of a bundle."""
+        """The replicas, if the resource is a bundle."""
         self.bundled: Resource | None = None
-        """Of a bundle: the clone of what runs inside its containers."""
+        """A bundle's implicit clone of the primitive that runs inside its containers."""
 
     @property
     def is_instance(self) -> bool:
@@ -297,18 +299,18 @@ class Resource:
 
     @property
     def needs_fencing(self) -> bool:
-        """True where a start must wait for the fencing of lost nodes."""
+        """Whether the resource may start only after lost nodes have been fenced."""
         return self.settings.requires >= NEEDS_FENCING
 
     def top(self) -> Resource:
-        """Return the outermost ancestor, not going past a bundle."""
+        """Return the highest ancestor that is not a bundle, or the resource itself if there is none."""
         resource = self
         while resource.parent is not None and resource.parent.kind != BUNDLE:
             resource = resource.parent
         return resource
 
     def locate(self, node: Node) -> None:
-        """Let the clone that a primitive is in know that it is on a node, or has an operation pending there."""
+        """Record in the enclosing clone that this primitive is active or has a pending operation on a node."""
         resource = self
         while resource.parent is not None:
             parent = resource.parent
@@ -320,16 +322,16 @@ class Resource:
             resource = parent
 
     def outermost(self) -> Resource:
-        """Return the resource that stands on its own and that this one is, or is a part of."""
+        """Return the top-level ancestor, which may be a bundle, or the resource itself if it has no parent."""
         resource = self
         while resource.parent is not None:
             resource = resource.parent
         return resource
 
     def count_change(self, *, structure: bool = False) -> None:
-        """Let what was concluded about this resource, and about all that it is part of, be concluded anew.
+        """Invalidate the cached results for this resource and its ancestors.
 
-        `structure`: also which actions there are, and where.
+        With `structure`, also clear their indexes of instance actions.
         """
         current: Resource | None = self
         while current is not None:
@@ -339,7 +341,7 @@ class Resource:
             current = current.parent
 
     def anonymous(self) -> bool:
-        """Say whether this is an instance (or a part of one) of a clone that is not unique."""
+        """Return whether the resource belongs to a clone that is not globally unique."""
         return not self.settings.unique
 
     def instances(self) -> list[Resource]:
@@ -349,7 +351,7 @@ class Resource:
         return self.children
 
     def role_object(self) -> Resource:
-        """Return what has the roles: inside a bundle's container what runs there, else itself."""
+        """Return the primitive inside this bundle container, which holds the role, or else the resource itself."""
         parent = self.parent
         if parent is not None and parent.kind == BUNDLE:
             for replica in parent.replicas:
@@ -372,14 +374,14 @@ class BundleReplica:
         self.offset = offset
         self.address = address
         self.child = child
-        """What runs inside: an instance of the bundled clone."""
+        """The instance of the bundled primitive that runs inside the container."""
         self.ip: Resource | None = None
         self.connection: Resource | None = None
         self.node: Node | None = None
 
 
 class Cluster:
-    """All working data of one run."""
+    """All working data of one scheduler run."""
 
     __slots__ = (
         "actions",
@@ -445,103 +447,105 @@ class Cluster:
         self.state = state
         self.now = now
         self.context = RuleContext(now=now, zone=state.zone)
-        """Rules without any particular resource or node; collects the recheck time for all."""
+        """The context for rules that concern no particular resource or node. It collects the earliest recheck time."""
         self.options: Options = options_of({})
         self.quorate = False
         self.sanitized = False
-        """True for a simulation: the document may have secrets masked, which must not restart anything."""
+        """Whether the CIB may have masked secrets, as in a simulation. Masking must not cause restarts."""
         self.quorum_policy = "stop"
         self.unfencing = False
         self.fence_device_exists = False
-        """Whether there is any, be it one that was removed and of which the status has told by now."""
+        """Whether any fence device exists, including a removed one that was found in the status."""
         self.nodes: list[Node] = []
-        """In the order of their names (numbers inside names count as numbers)."""
+        """All nodes in natural sort order of their names, so that node2 precedes node10."""
         self.nodes_by_index: list[Node] = []
         self.node_by_id: dict[str, Node] = {}
         self.node_by_name: dict[str, Node] = {}
         self.usable: list[bool] = []
-        """By node index, while resources are assigned: whether the node is available."""
+        """Whether each node is available, by node index. Valid during assignment."""
         self.guests: list[Node] = []
         self.node_values: dict[str, NodeValues] = {}
-        """By node attribute what the nodes have (see `placement.node_choice`)."""
+        """The cached values of node attributes, by attribute name. See `pengine.placement.node_choice`."""
         self.dc: Node | None = None
         self.resources: list[Resource] = []
-        """Top-level resources, by priority."""
+        """The top-level resources, highest priority first."""
         self.by_id: dict[str, Resource] = {}
         self.by_history: dict[str, Resource] = {}
         self.left_out: LeftOut | None = None
-        """What is left out of this run; None where everything is in it."""
+        """The resources that an incremental run skips, or None if the run is not incremental."""
         self.taken: dict[str, dict[int, int]] = {}
-        """By outermost resource how many primitives got which node (by its index) while it was assigned."""
+        """For each top-level resource, the number of primitives that its assignment placed on each node index."""
         self.departures: dict[str, Departure] = {}
-        """By their ids the clones of which only some instances, which have to go, are in this run."""
+        """The clones of which this run contains only the instances to stop or promote, by clone id."""
         self.departing: dict[tuple[str, int], Resource] = {}
-        """What is in those instances, by the name that the history has for it and the index of the node."""
+        """The primitives of partially scheduled clones, by history name and node index."""
         self.asked_for_load: set[str] = set()
-        """Outermost resources during whose assignment it mattered how many resources nodes had already."""
+        """The top-level resources whose assignment depended on the number of resources per node."""
         self.short_of_room: set[str] = set()
-        """Outermost resources for which it mattered that a node had too little room."""
+        """The top-level resources whose assignment was affected by a node's lack of capacity."""
         self.standings: dict[str, Standing] = {}
-        """By outermost resource, under a placement strategy."""
+        """The scores that rank each top-level resource for assignment under a placement strategy."""
         self.load_points: dict[str, set[int]] = {}
-        """By outermost resource the indices of the nodes on which it has to wait until room is made."""
+        """For each top-level resource, the indices of the nodes on which it must wait for capacity to be freed."""
         self.preference_steps = 0
-        """How often what a resource would like was passed on along a colocation."""
+        """The number of times that node preferences have been propagated along a colocation."""
         self.operation_settings: dict[tuple[int, int, str, int], dict[str, str]] = {}
-        """By the identity of the definitions of resource and operation, task and interval (see `operations`)."""
+        """Cached operation meta attributes, by resource definition, operation definition, task and interval."""
         self.digests: dict[tuple[int, str, int, bool, str | None], OperationDigests] = {}
-        """Those that are the same on all nodes (see `status.digest_check`)."""
+        """Cached parameter digests that are the same on all nodes. See `pengine.status.digest_check`."""
         self.confirmed: Collection[str] = ()
-        """The ids of primitives that an earlier run has found running as they would run now."""
+        """The ids of the primitives that an earlier run found to be running with their current parameters."""
         self.maintenance_possible = False
-        """Whether a node is in maintenance, or may turn out to be while histories are read.
+        """Whether any node is in maintenance mode, or may turn out to be while histories are read.
 
-        What runs there shares it.
+        Resources on such a node are in maintenance mode too.
         """
         self.tickets: dict[str, tuple[bool, bool]] = {}
         self.locations: list[Location] = []
         self.colocations: list[Colocation] = []
         self.ordering_requests: list[OrderingRequest] = []
         self.actions: list[Action] = []
-        """All but those of what rests."""
+        """All actions, except those of resources that are already in their desired state."""
         self.last_action = 0
-        """The highest id of an action."""
+        """The highest action id allocated so far."""
         self.actions_by_key: dict[str, list[Action]] = {}
         self.histories: list[tuple[Node, ResourceHistory, list[HistoryEntry]]] = []
-        """All that say more than that something is stopped, or runs as configured; with their entries, oldest first."""
+        """The histories that need further checks, with their entries oldest first.
+
+        Histories that only show a resource as stopped, or as running with its current configuration, are omitted.
+        """
         self.listings: dict[str, list[tuple[ResourceHistory, ...]]] = {}
-        """By the name of the node in small letters, which need not be one that is known, the histories of all resources
-        there, of each `node_state`."""
+        """The operation histories in each `node_state`, by lower-case node name. Unconfigured nodes are included."""
         self.histories_by_name: dict[str, dict[str, ResourceHistory]] = {}
-        """By the name of the node what `status.history` found in them; few nodes are ever asked about."""
+        """An index of histories by node name and resource name, which `history` builds on demand."""
         self.failed_operations: list[FailedOperation] = []
-        """Of several failures of one operation on a node the first that was read."""
+        """The recorded failures. Only the first failure read for each operation and node is kept."""
         self.failed_keys: set[tuple[str, int]] = set()
-        """The key of the operation and the node of each of them."""
+        """The operation key and node index of each entry in `failed_operations`."""
         self.clear_failcounts: set[tuple[str, int]] = set()
         self.restart_containers: list[Resource] = []
         self.possible_arrivals: list[tuple[Resource, str, Node]] = []
-        """Resources, the names of the nodes that may have sent them, and the nodes where they may have arrived."""
+        """Live migrations that may have reached their target, as (resource, source node name, target node)."""
         self.outdated_probes: list[tuple[Resource, Node]] = []
-        """Early probes whose source sends no more."""
+        """Probes to repeat, because they ran while a lost node could still have migrated the resource to their node."""
         self.removed_launched: list[tuple[Resource, str]] = []
-        """Removed resources and the ids of what launched them, as long as that is not known."""
+        """Removed resources whose launcher has not been found yet, each with the launcher's id."""
         self.ledger = Ledger()
         self.notes: list[str] = []
-        """What people should be told: why nothing starts, what was ignored in the document."""
+        """Warnings for the administrator, such as why resources cannot start or which settings were ignored."""
         self.topics: Notices = {}
         """The topics of `notes` and `plans`."""
         self.noted: set[str] = set()
         """The ids of the constraints and resources that notes are about."""
         self.plans: list[str] = []
-        """What people should be told as long as it is being done: which node is fenced, and why."""
+        """Notices that apply while the transition runs, such as which node is being fenced and why."""
         self.score_rows: list[ScoreRow] = []
-        """In the order in which they came about."""
+        """Score snapshots for display, in the order in which they were taken."""
         self.printed_texts: list[tuple[int, PrintedText]] = []
-        """What is said between the scores: how many of `score_rows` stand before it, and what it is."""
+        """Text to print between the scores, each entry with the number of `score_rows` that precede it."""
 
     def note(self, text: str, about: str = "", topic: Topic = OTHER) -> None:
-        """Tell people something, once; `about` is the id of the constraint or resource that it is said of."""
+        """Add a warning unless it is a duplicate. `about` is the id of the constraint or resource concerned."""
         if about:
             self.noted.add(about)
         self.topics[text] = Topic("configuration", (about,)) if about else topic
@@ -549,13 +553,13 @@ class Cluster:
             self.notes.append(text)
 
     def announce(self, text: str, topic: Topic = OTHER) -> None:
-        """Tell people what the graph does, once."""
+        """Add a notice about a planned action, unless it is a duplicate."""
         self.topics[text] = topic
         if text not in self.plans:
             self.plans.append(text)
 
     def history(self, name: str, node: str) -> ResourceHistory | None:
-        """Return what happened under a resource's name on a node, whose own name is given in small letters."""
+        """Return a resource's operation history on a node, or None. The node name must be in lower case."""
         known = self.histories_by_name.get(node)
         if known is None:
             known = {history.id: history for listing in self.listings.get(node, ()) for history in listing}
@@ -563,10 +567,10 @@ class Cluster:
         return known.get(name)
 
     def entry_exists(self, resource: Resource, node: Node) -> bool:
-        """Say whether the node is in the resource's table."""
+        """Return whether the node is in the resource's table of allowed nodes."""
         return resource.placement.allowed.scores[node.index] != ABSENT
 
 
 def is_ban(score: int) -> bool:
-    """Say whether a score means never."""
+    """Return whether a score is -INFINITY."""
     return score <= MINUS_INFINITY
