@@ -39,18 +39,20 @@ def build_bundle(cluster: Cluster, bundle: Resource) -> bool:
     """Create a bundle's replicas and their implicit resources. Return False if its configuration is unusable."""
     definition = bundle.definition.bundle
     if definition is None:
-        cluster.note(f"bundle {bundle.id} is ignored: it has no container runtime that is supported", bundle.id)
+        cluster.note(f"bundle {bundle.id} is ignored: its container runtime must be docker or podman", bundle.id)
         return False
     inside = next((item for item in bundle.definition.children if item.tag == "primitive"), None)
     is_reached = cluster.state.as_run or definition.first_address is not None or definition.control_port is not None
     if inside is not None and not is_reached:
-        cluster.note(f"bundle {bundle.id} is ignored: what runs inside needs ip-range-start or control-port", bundle.id)
+        cluster.note(
+            f"bundle {bundle.id} is ignored: a bundle with a primitive needs ip-range-start or control-port", bundle.id
+        )
         return False
     check_instances(f"bundle '{bundle.id}'", "replicas", definition.replicas)
     addresses = _addresses(definition, definition.replicas)
     taken = _taken_name(cluster, bundle, definition, inside, addresses)
     if taken is not None:
-        cluster.note(f"bundle {bundle.id} is ignored: the name of its part {taken} is taken", bundle.id)
+        cluster.note(f"bundle {bundle.id} is ignored: its implicit resource id {taken} is already in use", bundle.id)
         return False
     bundle.settings.clone_max = definition.replicas
     bundle.settings.clone_node_max = definition.replicas_per_host

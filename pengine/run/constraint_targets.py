@@ -37,7 +37,7 @@ def find_constrained(cluster: Cluster, constraint: str, identifier: str) -> Reso
     if resource is None:
         why = f"there is no resource '{identifier}'"
         if (instance := cluster.by_id.get(f"{identifier}:0")) is not None:
-            why = f"'{identifier}' is inside '{instance.top().id}', which is what it has to name"
+            why = f"'{identifier}' is inside '{instance.top().id}'. Refer to '{instance.top().id}' instead"
         cluster.note(f"constraint {constraint} is ignored: {why}", constraint)
     return resource
 

@@ -119,7 +119,7 @@ def build_resource(
         return None
     identifier = definition.id if number is None else f"{definition.id}:{number}"
     if identifier in cluster.by_id:
-        cluster.note(f"resource {identifier} is ignored: there is one of that name already", definition.id)
+        cluster.note(f"resource {identifier} is ignored: another resource has the same id", definition.id)
         return None
     resource = Resource(identifier, kind, definition, len(cluster.nodes_by_index))
     resource.parent = parent
@@ -336,7 +336,7 @@ def _build_children(cluster: Cluster, resource: Resource, number: int | None, tw
     """Create a group's members or a clone's instances. Return False if the resource is unusable."""
     if resource.kind == PRIMITIVE:
         if resource.settings.promotable and resource.standard != "ocf":
-            cluster.note(f"resource {resource.id} is ignored: only class ocf can be promoted", resource.id)
+            cluster.note(f"resource {resource.id} is ignored: only OCF agents can be promoted", resource.id)
             return False
         return True
     if resource.kind == GROUP:
@@ -404,7 +404,9 @@ def _make_anonymous(cluster: Cluster, clone: Resource) -> None:
     clone.meta["globally-unique"] = "true"
     clone.settings.clone_node_max = 1
     clone.settings.clone_max = min(clone.settings.clone_max, len(cluster.nodes))
-    cluster.note(f"clone {clone.id} is not globally unique: its class of agent does not support that", clone.id)
+    cluster.note(
+        f"clone {clone.id} is not globally unique: its agent class does not support globally-unique=true", clone.id
+    )
 
 
 def add_instance(cluster: Cluster, clone: Resource, number: int, twin: Resource | None = None) -> Resource | None:
