@@ -1,4 +1,1 @@
-"""Where everything goes: constraints become scores, and scores become nodes.
-
-The second stage. It reads what `status` found and writes scores, chosen nodes and who is promoted.
-"""
+"""The second scheduler stage: convert constraints to scores, and assign each resource a node and a role."""

@@ -1,7 +1,7 @@
-"""What the stages of assignment know of each other: somebody who can assign any resource.
+"""The interface for assigning a resource of any kind to a node.
 
-Assigning a resource may pull in others (a parent, the primary of a colocation), of any kind; the modules
-for the kinds reach each other through this interface, so that none has to import another.
+Assigning one resource can require assigning another first, such as its parent or a colocation primary. The modules for
+the different kinds call each other through this interface, which avoids import cycles.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ class Assigner:
     """Chooses nodes for resources."""
 
     def assign(self, resource: Resource, prefer: Node | None, stop_if_fail: bool) -> Node | None:
-        """Assign a resource, and what it depends on; return its node.
+        """Assign a resource after the resources that it depends on, and return its node.
 
-        `prefer` is tried first where its score is as good as the best. With `stop_if_fail` a resource
-        without a node is going to be stopped; without, it merely has no node yet.
+        `prefer` is chosen if it has the best score. If no node is found and `stop_if_fail` is true, the resource will
+        be stopped. Otherwise it may still be assigned later.
         """
         raise NotImplementedError

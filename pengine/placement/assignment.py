@@ -1,4 +1,4 @@
-"""Decides where every resource goes, top-level resources in their order, each with what it depends on."""
+"""Assign all resources to nodes, processing each top-level resource together with its dependencies."""
 
 from __future__ import annotations
 
@@ -30,17 +30,17 @@ from pengine.vocabulary import (
 )
 
 _BUNDLE_CONNECTION = 10_000
-"""How much a bundle's connection wants to be where its container is; it may be elsewhere."""
+"""The score of the optional colocation between a bundle's connection and its container."""
 
 
 class ClusterAssigner(Assigner):
-    """Assigns any resource by what kind it is."""
+    """Assigns a resource by dispatching on its kind: primitive, group, clone or bundle."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
 
     def assign(self, resource: Resource, prefer: Node | None, stop_if_fail: bool) -> Node | None:
-        """See `pengine.placement.assigner.Assigner`."""
+        """Assign a resource and return its node, or None for a clone or bundle. See `Assigner.assign`."""
         if resource.kind == PRIMITIVE:
             return assign_primitive(self._cluster, self, resource, prefer, stop_if_fail)
         if resource.kind == GROUP:
@@ -53,7 +53,7 @@ class ClusterAssigner(Assigner):
 
 
 def assign_resources(cluster: Cluster) -> None:
-    """Assign all resources; the connections of remote nodes come first, so that those nodes count."""
+    """Assign all resources. Remote connections come first, so that their nodes become available to the rest."""
     assigner = ClusterAssigner(cluster)
     find_usable_nodes(cluster)
     find_guests(cluster)
@@ -73,14 +73,17 @@ def assign_resources(cluster: Cluster) -> None:
 
 
 def _assign_among(cluster: Cluster, assigner: ClusterAssigner, left_out: LeftOut, ranks: dict[str, Place]) -> None:
-    """Assign all resources as if what is left out were assigned among them; note what each of them takes."""
+    """Assign the resources of an incremental run, adding the load of each skipped resource at its usual turn.
+
+    Record the placements in `Cluster.taken`.
+    """
     nodes = cluster.nodes_by_index
     places = [
         None
         if resource.removed and not ranks
         else left_out.place_of(resource.id, resource.priority, ranks.get(resource.id, ()))
         for resource in cluster.resources
-    ]  # found before priorities change on account of roles
+    ]  # computed first, because role assignment changes priorities
     for resource, place in zip(cluster.resources, places, strict=True):
         if resource.is_connection and not resource.placement.unassigned:
             continue
@@ -97,12 +100,12 @@ def _assign_among(cluster: Cluster, assigner: ClusterAssigner, left_out: LeftOut
 
 def _tell_capacities(cluster: Cluster, comment: str) -> None:
     for node in cluster.nodes:
-        if not node.is_guest:  # what guests can hold is that of their hosts
+        if not node.is_guest:  # guest nodes use the capacity of their hosts
             say(cluster, FreeCapacity(comment, node.name, dict(node.utilization)))
 
 
 def add_internal_colocations(cluster: Cluster) -> None:
-    """Tie group members, and what is launched by something, to each other."""
+    """Add the implicit colocations of group members, and of resources with their containers or virtual machines."""
     for resource in list(cluster.resources):
         _internal(cluster, resource)
 
@@ -163,7 +166,7 @@ def _tie_to_container(cluster: Cluster, bundle: Resource, child: Resource) -> No
 
 
 def _launched_in(cluster: Cluster, resource: Resource) -> Node | None:
-    """Return the remote or guest node that the resource runs inside of, if it is tied to one."""
+    """Return the remote or guest node to which a resource's `container` meta attribute confines it, or None."""
     if resource.is_connection or resource.launcher is None:
         return None
     launcher = resource.launcher
@@ -181,13 +184,13 @@ def _ban_remote_nodes(cluster: Cluster, resource: Resource, source: str) -> None
             set_score(cluster, resource, node.index, MINUS_INFINITY, source, node.name)
 
 
-# Assigns groups: member by member, the first one deciding where a collocated group goes.
+# Groups
 
 
 def assign_group(
     cluster: Cluster, assigner: Assigner, group: Resource, prefer: Node | None, stop_if_fail: bool
 ) -> Node | None:
-    """Assign all members; return the first node that one of them got (for a collocated group)."""
+    """Assign a group's members in order. Return the first assigned node, or None if the group is not collocated."""
     if not group.placement.unassigned:
         return group.placement.assigned
     if group.placement.assigning:
@@ -206,7 +209,7 @@ def assign_group(
     return first if group.settings.collocated else None
 
 
-# Assigns clones: gathers what others would like, distributes the instances, chooses who is promoted.
+# Clones
 
 
 def assign_clone(
@@ -240,7 +243,7 @@ def assign_clone(
 
 
 def _assign_departing(clone: Resource, departure: Departure) -> None:
-    """Let instances go nowhere, as all other nodes have theirs, and those that inherit their role stay."""
+    """Assign a partially scheduled clone: promote the successors in place, and stop the other instances."""
     if clone.settings.promotable:
         make_unpromoted(clone)
     for instance in clone.children:
@@ -248,7 +251,7 @@ def _assign_departing(clone: Resource, departure: Departure) -> None:
         if node is None or node.index not in departure.heirs:
             assign_nowhere(instance)
             continue
-        # It counts on its node already, as one that is left out.
+        # The instance already counts towards its node's load as a skipped resource.
         instance.placement.assigned = node
         instance.placement.next_role = PROMOTED
         instance.placement.unassigned = False
@@ -256,13 +259,14 @@ def _assign_departing(clone: Resource, departure: Departure) -> None:
     clone.placement.unassigned = False
 
 
-# Assigns bundles: containers like instances of a clone, then what belongs to each, then what runs inside.
+# Bundles
 
 
 def assign_bundle(cluster: Cluster, assigner: Assigner, bundle: Resource) -> None:
-    """Assign all replicas of a bundle; parts that have been assigned already stay as they are.
+    """Assign a bundle's containers, then their addresses and connections, and then the bundled primitive.
 
-    It may be asked for again meanwhile by what its containers must be with, and then counts as assigned for that.
+    Resources that are already assigned keep their nodes. A colocation of the containers can call this function
+    recursively, after which the bundle counts as assigned.
     """
     bundle.placement.assigning = True
     print_scores_below(cluster, bundle, "bundle")
@@ -304,7 +308,7 @@ def _assign_replica(cluster: Cluster, assigner: Assigner, bundle: Resource, repl
             set_score(cluster, child, index, INFINITY, "bundle", bundle.id)
     clone = child.parent
     assert clone is not None
-    # What runs inside may, against all sense, have to be with its own bundle: the clone is not begun anew for that.
+    # The bundled primitive may be colocated with its own bundle. That must not restart the clone's assignment.
     underway = clone.placement.assigning
     clone.placement.assigning = True
     assigner.assign(child, node, False)

@@ -1,9 +1,10 @@
-"""The arithmetic of colocations: how the place of one resource changes the scores of another.
+"""Apply colocation constraints to placement scores.
 
-Two directions. A dependent's table changes after its primary has a node (`apply_colocation`). A primary's
-table takes in, beforehand, what its dependents would like (`add_dependent_preferences`), in proportion to the
-constraints' scores, through chains of any length. Factors are single-precision floats, because the results
-must agree with those of a program that computes so.
+Colocations act in both directions. Before a primary is assigned, its scores incorporate the preferences of its
+dependents (`add_dependent_preferences`). These are weighted by the constraint scores and propagate through chains of
+any length. Once the primary has a node, the dependent's scores are updated (`apply_colocation`).
+
+The weights are single-precision floats, so that the results match Pacemaker's.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ from pengine.vocabulary import (
 
 _FLOAT = struct.Struct("f")
 _POISON = -100 * INFINITY
-"""Stands for a positive score that dependents have pushed below zero where that is not allowed."""
+"""A placeholder for a positive score that dependents made negative although that is not allowed. It becomes 1."""
 
 
 def single(value: float) -> float:
@@ -53,21 +54,21 @@ def single(value: float) -> float:
 
 
 def score_factor(score: int) -> float:
-    """Return the share that a constraint's score is of infinity."""
+    """Return a constraint's score as a fraction of INFINITY."""
     return single(score / INFINITY)
 
 
 def any_available(cluster: Cluster, scores: list[int]) -> bool:
-    """Say whether any node could be chosen with these scores."""
+    """Return whether any available node has a non-negative score."""
     usable = cluster.usable
     return any(score >= 0 and usable[index] for index, score in enumerate(scores))
 
 
-# What a dependent would like
+# The dependent's effect on the primary
 
 
 def add_dependent_preferences(cluster: Cluster, primary: Resource, colocation: Colocation) -> None:
-    """Add to a primary's scores what one of its dependents would like."""
+    """Add a dependent's node preferences to the scores of its colocation primary."""
     if not colocation.has_influence():
         return
     scores = primary.placement.allowed.scores
@@ -97,10 +98,10 @@ def add_matching_scores(
     nonnegative: bool,
     along_primaries: bool = False,
 ) -> list[int]:
-    """Return `scores` (of `target`) with what `source` and its own dependents would like, or unchanged.
+    """Return `target`'s scores combined with the preferences of `source` and of its own dependents.
 
-    With `active` a source that could run nowhere any more is left out; with `nonnegative` no positive score
-    becomes negative. The list that is passed is never changed.
+    With `active`, the source is ignored if it would leave no usable node. With `nonnegative`, no positive score becomes
+    negative. The list `scores` is never modified, and is returned as it is if the source is ignored.
     """
     if source.placement.guard:
         return scores
@@ -197,7 +198,7 @@ def _add_one_source(
 
 
 def _share(wish: int, factor: float) -> int:
-    """Return what of a wish reaches the target; of one that is not nothing at least a single point does."""
+    """Return a preference multiplied by its weight and rounded. A non-zero weight contributes at least one point."""
     weighted = single(factor * single(wish))
     delta = int(weighted - 0.5) if weighted < 0 else int(weighted + 0.5)
     if delta == 0:
@@ -206,7 +207,7 @@ def _share(wish: int, factor: float) -> int:
 
 
 def _wishes(cluster: Cluster, source: Resource, target: Resource, colocation: Colocation) -> list[int]:
-    """Return by node index the best score that the source has on an available node like that one."""
+    """Return, for each node, the source's best score among available nodes with the same colocation attribute."""
     scores = source.placement.allowed.scores
     parent = source.parent
     if (
@@ -231,7 +232,7 @@ def _wishes(cluster: Cluster, source: Resource, target: Resource, colocation: Co
 
 
 def _with_group_locations(member: Resource, group: Resource) -> list[int]:
-    """Return a later member's scores as if it carried the group's location constraints itself."""
+    """Return a group member's scores as if the group's location constraints applied to it directly."""
     scores = member.placement.allowed.scores[:]
     for location in reversed(group.locations):
         if location.role not in (UNKNOWN, member.placement.next_role):
@@ -242,20 +243,24 @@ def _with_group_locations(member: Resource, group: Resource) -> list[int]:
 
 
 def _ignores_double_negative(colocation: Colocation, wish: int) -> bool:
-    """A dependent that dislikes a node must not make its adversary like it, but for one case."""
+    """Return whether to ignore a dependent's negative score in an anti-colocation.
+
+    The two negatives would otherwise attract the primary to that node. This is wanted only if the dependent has a
+    single usable node, has influence, and outweighs the primary's stickiness.
+    """
     if colocation.primary.settings.stickiness >= -wish or not colocation.has_influence():
         return True
     usable = sum(1 for score in colocation.dependent.placement.allowed.scores if score >= 0)
     return usable != 1
 
 
-# What follows from the primary's place
+# The primary's effect on the dependent
 
 
 def apply_colocation(cluster: Cluster, dependent: Resource, primary: Resource, colocation: Colocation) -> int:
-    """Apply a colocation to its dependent, now that the primary has its place.
+    """Apply a colocation to its dependent after the primary has been assigned.
 
-    Returns what was added to the dependent's priority, where roles are what it is about.
+    Return the amount added to the dependent's promotion priority, which is 0 unless the colocation affects roles.
     """
     if dependent.kind == GROUP:
         return _apply_to_group(cluster, dependent, primary, colocation)
@@ -271,7 +276,7 @@ def apply_colocation(cluster: Cluster, dependent: Resource, primary: Resource, c
 
 
 def _apply_to_group(cluster: Cluster, group: Resource, primary: Resource, colocation: Colocation) -> int:
-    """A group that is an instance takes its first member's part."""
+    """Apply a colocation to a cloned group through its first member, or through all members if not collocated."""
     if group.settings.collocated:
         members = group.children[:1]
     elif colocation.score >= INFINITY:
@@ -289,7 +294,7 @@ NOTHING, PLACE, ROLE = 0, 1, 2
 
 
 def colocation_effect(dependent: Resource, primary: Resource, colocation: Colocation, preview: bool = False) -> int:
-    """Say whether a colocation now affects the dependent's place, its role, or nothing."""
+    """Return whether a colocation currently affects the dependent's node (PLACE), its role (ROLE) or NOTHING."""
     if not preview and primary.placement.unassigned:
         return NOTHING
     mine, theirs = dependent.role_object(), primary.role_object()
@@ -461,7 +466,7 @@ def _restrict_to(cluster: Cluster, dependent: Resource, allowed: set[int], coloc
 
 
 def _follow_role(cluster: Cluster, dependent: Resource, clone: Resource, colocation: Colocation) -> None:
-    """Place a dependent by where instances have the role that the constraint names."""
+    """Update a dependent's scores from the nodes on which the clone has the role that the colocation requires."""
     work = dependent.placement.allowed.scores[:]
     holders: dict[int, int] = {}
     for instance in clone.children:
@@ -501,6 +506,3 @@ def _is_interleaved(colocation: Colocation, clone: Resource) -> bool:
     if configured.kind < CLONE or not configured.settings.interleave:
         return False
     return configured.settings.clone_node_max == clone.settings.clone_node_max
-
-
-# Instances

@@ -1,8 +1,7 @@
-"""Colocation constraints: unpacking them, and the lists of those that concern a resource.
+"""Unpack colocation constraints, and list the colocations that apply to a resource.
 
-The order of these lists decides in which order scores are combined, and so, where they saturate, the result.
-
-Source: Pacemaker Explained, "Colocation".
+Scores are combined in the order of these lists, which affects the result when a sum reaches INFINITY. Source: Pacemaker
+Explained, "Colocation".
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ _Key = tuple[int, int, int, str]
 
 
 def unpack_colocation(cluster: Cluster, definition: ColocationDefinition) -> None:
-    """Add a configured colocation to the resources that it names."""
+    """Attach a configured colocation constraint to the resources that it refers to."""
     score = score_or(definition.score)
     if definition.sets:
         _unpack_sets(cluster, definition, expand_tags(cluster, definition.sets), score)
@@ -70,7 +69,7 @@ def unpack_colocation(cluster: Cluster, definition: ColocationDefinition) -> Non
 
 
 def add_colocation(cluster: Cluster, colocation: Colocation) -> None:
-    """Put a colocation into the lists of both its resources; one of score 0 says nothing."""
+    """Add a colocation to its dependent and its primary, unless its score is 0."""
     if colocation.score == 0:
         return
     cluster.colocations.append(colocation)
@@ -154,7 +153,7 @@ def _key(resource: Resource) -> _Key:
 
 
 def _insert(target: list[Colocation], colocation: Colocation, *, primary_side: bool) -> None:
-    """Put a colocation where it belongs by its other resource; before its equals."""
+    """Insert a colocation into a list that is sorted by the other resource, before any equal entries."""
     key = _key(colocation.primary if primary_side else colocation.dependent)
     for position, other in enumerate(target):
         if key <= _key(other.primary if primary_side else other.dependent):
@@ -172,7 +171,7 @@ def _add_list(target: list[Colocation], stored: list[Colocation], *, primary_sid
 
 
 def with_this_colocations(resource: Resource) -> list[Colocation]:
-    """Return the colocations of which the resource is the primary, directly or through what it is part of."""
+    """Return the colocations in which the resource is the primary, directly or through its group, clone or bundle."""
     found: list[Colocation] = []
     _collect_with_this(resource, resource, found)
     return found
@@ -207,7 +206,7 @@ def _collect_with_this(resource: Resource, origin: Resource, found: list[Colocat
 
 
 def _speaks_for(bundle: Resource, origin: Resource) -> bool:
-    """Say whether a bundle's colocations concern a part of it: containers, and who is promoted inside."""
+    """Return whether a bundle's colocations apply to a child. They affect container placement and promotion."""
     if origin is bundle or any(replica.container is origin for replica in bundle.replicas):
         return True
     clone = bundle.bundled
@@ -219,7 +218,7 @@ def _speaks_for(bundle: Resource, origin: Resource) -> bool:
 
 
 def this_with_colocations(resource: Resource) -> list[Colocation]:
-    """Return the colocations of which the resource is the dependent, directly or through its parts."""
+    """Return the colocations in which the resource is the dependent, directly or through its group, clone or bundle."""
     found: list[Colocation] = []
     _collect_this_with(resource, resource, found)
     return found
@@ -259,7 +258,7 @@ def _collect_group_this_with(group: Resource, origin: Resource, found: list[Colo
         if member is origin:
             return
         if not member.managed:
-            # an unmanaged earlier member breaks the chain that would bring the group's colocations here
+            # An unmanaged earlier member breaks the chain through which the group's colocations would apply.
             for colocation in group.this_with:
                 if colocation.score == INFINITY:
                     _insert(found, colocation, primary_side=True)

@@ -1,8 +1,8 @@
-"""Finds a temporary member for a remote node's connection, so that the node is evacuated instead of fenced.
+"""Find a temporary host for a remote node's connection, so that the remote node is drained instead of fenced.
 
-A member that is in standby or shutting down normally gets no connection. If no other member can take it, Pacemaker
-fences the remote node. Pacekeeper connects through such a member. The next decision then finds a connection that cannot
-stay, so it moves the node's resources away and stops the connection.
+A cluster node that is in standby or shutting down normally runs no connections. If no other node can run the
+connection, Pacemaker fences the remote node. Pacekeeper connects through such a node instead. The next scheduler run
+finds that the connection cannot stay, so it moves the remote node's resources away and stops the connection.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from pengine.run.working import Cluster, Node, Resource
 
 
 def evacuating_member(cluster: Cluster, connection: Resource) -> Node | None:
-    """Return the member that starts a connection for which placement found no node, or None if none should.
+    """Return the cluster node that should temporarily run an unassigned remote connection, or None.
 
     Bans, fail counts and `target-role` still apply, because they make the scores negative.
     """

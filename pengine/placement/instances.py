@@ -1,6 +1,6 @@
-"""Distributes the instances of a clone over its nodes.
+"""Distribute the instances of a clone across nodes.
 
-Instances stay where they are when that is as good as anywhere; the others fill up what is free.
+An instance stays on its current node unless another node scores higher. The remaining instances fill the free slots.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from pengine.vocabulary import (
 
 
 def instance_number(resource: Resource) -> int:
-    """Return the number of an instance."""
+    """Return the number of a clone instance or bundle replica."""
     if resource.placement.number < 0:
         resource.placement.number = _number_in_id(resource)
     return resource.placement.number
@@ -41,7 +41,7 @@ def _number_in_id(resource: Resource) -> int:
 
 
 def sort_by_number(clone: Resource) -> None:
-    """Put the instances into the order of their numbers."""
+    """Sort a clone's instances by number."""
     if not clone.placement.in_order:
         clone.children.sort(key=instance_number)
         clone.work.changes.count += 1
@@ -49,7 +49,7 @@ def sort_by_number(clone: Resource) -> None:
 
 
 def sort_instances(cluster: Cluster, instances: list[Resource]) -> list[Resource]:
-    """Return the instances in the order in which they choose their nodes."""
+    """Return clone instances in the order in which they are assigned."""
     keys = _plain_keys(instances)
     if keys is not None:
         return [instance for _, instance in sorted(zip(keys, instances, strict=True), key=_first)]
@@ -65,10 +65,10 @@ def _first(pair: tuple[_Key, Resource]) -> _Key:
 
 
 def _plain_keys(instances: list[Resource]) -> list[_Key] | None:
-    """Return keys that put instances into the order of `compare_instances`; None where that takes a closer look.
+    """Return sort keys that are equivalent to `compare_instances`, or None if the full comparison is needed.
 
-    In a clone that is left alone every instance is where it may stay, one at most has to leave, one at most is nowhere,
-    and no colocation has a say.
+    This fast path covers the usual case: no colocations or failures, at most one instance that must leave its node, and
+    at most one inactive instance.
     """
     parent = instances[0].parent if instances else None
     if parent is None or parent.parent is not None or any(parent.placement.allowed.counts) or _has_colocations(parent):
@@ -99,16 +99,16 @@ def _plain_keys(instances: list[Resource]) -> list[_Key] | None:
 
 
 def _has_colocations(resource: Resource) -> bool:
-    """Say whether colocations are configured for a resource; what ties the members of a group together is none."""
+    """Return whether a resource has a configured colocation. Implicit group colocations do not count."""
     return any(colocation.explicit for colocation in resource.this_with) or any(
         colocation.explicit for colocation in resource.with_this
     )
 
 
 def compare_instances(cluster: Cluster, left: Resource, right: Resource, wanted: dict[str, int]) -> int:
-    """Compare two instances: negative where the left one chooses first.
+    """Compare two clone instances. The result is negative if `left` should be assigned first.
 
-    `wanted` keeps, while one list is sorted, what colocations say about each instance's staying where it is.
+    `wanted` caches each instance's colocation score on its current node for the duration of one sort.
     """
     left_count, right_count = len(left.found.running_on), len(right.found.running_on)
     if left_count and right_count and left_count != right_count:
@@ -138,14 +138,14 @@ def compare_instances(cluster: Cluster, left: Resource, right: Resource, wanted:
 
 
 def instance_node(instance: Resource) -> Node | None:
-    """Return where an instance (or a group that is one) counts as being now."""
+    """Return the current node of a clone instance, or None if it is inactive."""
     if instance.children:
         return current_node(instance) if instance.found.running_on else None
     return current_node(instance)
 
 
 def _usable_current(instance: Resource) -> tuple[Node | None, bool]:
-    """Return the current node where the instance may stay there, and whether there is nothing against it."""
+    """Return an instance's current node and True, or (None, False) if its score there is negative."""
     node = instance_node(instance)
     if node is None:
         return None, True
@@ -188,7 +188,7 @@ def _compare_by_colocations(
 
 
 def _colocated_score(cluster: Cluster, instance: Resource, node: Node) -> int:
-    """Return what all colocations together say about an instance's staying on its node."""
+    """Return the combined score of all colocations for keeping an instance on a node."""
     scores = [ABSENT] * len(cluster.nodes_by_index)
     scores[node.index] = node.score
     for colocation in this_with_colocations(instance):
@@ -225,7 +225,7 @@ def distribute_instances(
     total_max: int,
     node_max: int,
 ) -> None:
-    """Assign the instances of a clone, at most so many in all and on each node."""
+    """Assign at most `total_max` instances of a clone or bundle, with at most `node_max` per node."""
     table = parent.placement.allowed
     available = assigned = 0
     for index, score in enumerate(table.scores):
@@ -271,7 +271,7 @@ def _assign_to_current(
     room: int,
     node_max: int,
 ) -> bool:
-    """Try to keep an instance on its node, without prejudice where that turns out not to be possible."""
+    """Try to assign an instance to its current node. On failure, restore its scores and return False."""
     if instance.placement.allowed.scores[node.index] < 0 or not node.available():
         return False
     saved = _save_tables(instance)
@@ -303,7 +303,7 @@ def _save_tables(resource: Resource) -> list[Table]:
 
 
 def _restore_tables(cluster: Cluster, resource: Resource, tables: list[Table], position: int = 0) -> int:
-    """Undo an attempt; what the ledger says of it is undone by rows of its own."""
+    """Restore the saved score tables of a resource and its descendants, and record the rollback in the ledger."""
     note_restored(cluster, resource, tables[position].scores)
     resource.placement.allowed = tables[position].copy()
     position += 1
@@ -321,7 +321,7 @@ def _assign_instance(
     node_max: int,
     counts: Table,
 ) -> Node | None:
-    if instance.placement.assigning:  # in a loop of colocations
+    if instance.placement.assigning:  # colocation loop
         return None
     _ban_unusable(cluster, parent, instance, node_max)
     chosen = assigner.assign(instance, prefer, prefer is None)
@@ -331,7 +331,7 @@ def _assign_instance(
 
 
 def _ban_unusable(cluster: Cluster, parent: Resource, instance: Resource, node_max: int) -> None:
-    """Keep an instance off nodes that are full, or that the clone may not use."""
+    """Ban an instance from nodes that are unavailable, have reached clone-node-max, or are banned for the clone."""
     usable = cluster.usable
     table = parent.placement.allowed
     allowed, counts = table.scores, table.counts

@@ -1,4 +1,4 @@
-"""Location constraints and the other criteria that come from nodes: stickiness, failures, discovery.
+"""Apply location constraints, stickiness, migration thresholds and resource discovery to node scores.
 
 Source: Pacemaker Explained, "Location constraints".
 """
@@ -45,7 +45,7 @@ _NO_SUBMATCHES: tuple[str, ...] = ()
 
 
 def unpack_location(cluster: Cluster, definition: LocationDefinition) -> None:
-    """Add a configured location constraint to the resources that it names."""
+    """Attach a configured location constraint to the resources that it refers to."""
     if definition.pattern is not None:
         _unpack_pattern(cluster, definition)
         return
@@ -185,9 +185,9 @@ def _attribute_score(cluster: Cluster, value: str | None) -> int | None:
 
 
 def apply_location(cluster: Cluster, resource: Resource, location: Location) -> None:
-    """Give a resource, and what is below it, the scores of a location constraint.
+    """Apply a location constraint's scores to a resource and its descendants.
 
-    Where that is for a role, each of them gets these if that is its own next role.
+    A constraint for a role applies only to the resources whose next role matches.
     """
     if location.role in (UNKNOWN, resource.placement.next_role):
         _apply_to_table(cluster, resource, location)
@@ -201,7 +201,7 @@ def apply_location(cluster: Cluster, resource: Resource, location: Location) -> 
 
 
 def _apply_to_replicas(cluster: Cluster, bundle: Resource, location: Location) -> None:
-    """Containers and addresses go where a bundle may; who is promoted is decided inside."""
+    """Apply a bundle's location to its containers and addresses, and to its primitive for the Promoted role."""
     for replica in bundle.replicas:
         apply_location(cluster, replica.container, location)
         if replica.ip is not None:
@@ -212,7 +212,7 @@ def _apply_to_replicas(cluster: Cluster, bundle: Resource, location: Location) -
 
 
 def _apply_to_members(cluster: Cluster, group: Resource, location: Location) -> None:
-    """The first member carries a collocated group's score; the others only become allowed there."""
+    """Apply a location to a group's members. If it is collocated, members after the first get a score of 0."""
     inner = location
     for position, member in enumerate(group.children):
         apply_location(cluster, member, inner)
@@ -311,7 +311,7 @@ def _apply_shutdown_lock(cluster: Cluster, resource: Resource) -> None:
     if resource.kind != PRIMITIVE or resource.is_fence_device:
         return
     if resource.is_connection and resource.launcher is None:
-        return  # a remote node is to stay reachable; the connection to a guest goes with its machine
+        return  # A remote node must stay reachable. A guest's connection is locked together with its machine.
     if resource.found.lock_node is not None:
         if resource.found.running_on:
             request_task(cluster, resource, "lrm_delete", resource.found.lock_node, False)
@@ -332,7 +332,7 @@ def _apply_shutdown_lock(cluster: Cluster, resource: Resource) -> None:
 
 
 def score_time(text: str | None, now: int) -> int:
-    """Return the time at which a shutdown was requested; now where the attribute does not say."""
+    """Return the time in a node's shutdown attribute, or `now` if the value is not a timestamp."""
     if text is None or not is_number(text):
         return now
     value = int(text)

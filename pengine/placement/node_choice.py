@@ -1,6 +1,6 @@
-"""Where resources and instances are or shall be, and which node is better than which.
+"""Rank candidate nodes, and look up the current and assigned nodes of resources and clone instances.
 
-See docs/design/scheduler.md, "Placement".
+See docs/design/scheduler.md.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from pengine.vocabulary import ABSENT, BUNDLE, PRIMITIVE, UNKNOWN
 
 
 def attribute_for(cluster: Cluster, node: Node, attribute: str, resource: Resource) -> str | None:
-    """Return a node attribute as it counts for a resource (for guests perhaps that of the host)."""
+    """Return a node attribute in lower case for a resource's colocations. A guest node may use its host's value."""
     connection = node.connection
     launcher = connection.launcher if connection is not None else None
     if launcher is not None and connection is not None:
-        # what runs in a bundle is where its containers are
+        # A bundled primitive is considered to be on its container's host.
         top = resource.top()
         bundled = (
             connection.parent is not None
@@ -35,7 +35,7 @@ def attribute_for(cluster: Cluster, node: Node, attribute: str, resource: Resour
 
 
 def attribute_values(cluster: Cluster, attribute: str, resource: Resource) -> NodeValues:
-    """Return an attribute of all nodes as it counts for a resource, once assignment has begun."""
+    """Return the result of `attribute_for` for all nodes. Call this only after assignment has begun."""
     known = cluster.node_values.get(attribute)
     if known is None:
         values: list[str | None] = []
@@ -53,22 +53,22 @@ def attribute_values(cluster: Cluster, attribute: str, resource: Resource) -> No
 
 
 def find_usable_nodes(cluster: Cluster) -> None:
-    """Note which nodes resources may be assigned to; what is asked millions of times then is one look."""
+    """Cache each node's availability in `Cluster.usable`, which assignment reads millions of times."""
     cluster.usable = [node.available() for node in cluster.nodes_by_index]
 
 
 def find_guests(cluster: Cluster) -> None:
-    """Note the nodes that are guests, whose attributes may be those of their hosts."""
+    """Cache the list of guest nodes, whose attributes may come from their hosts."""
     cluster.guests = [node for node in cluster.nodes_by_index if node.is_guest]
 
 
 def is_blocked(resource: Resource) -> bool:
-    """Say whether a resource or anything below it is blocked."""
+    """Return whether a resource or any of its descendants is blocked."""
     return resource.found.blocked or any(is_blocked(child) for child in resource.children)
 
 
 def assigned_nodes(resource: Resource) -> list[Node]:
-    """Return the distinct nodes to which a resource or its parts are assigned."""
+    """Return the distinct nodes to which a resource or its descendants are assigned."""
     if resource.kind == PRIMITIVE:
         return [resource.placement.assigned] if resource.placement.assigned is not None else []
     nodes: list[Node] = []
@@ -80,7 +80,7 @@ def assigned_nodes(resource: Resource) -> list[Node]:
 
 
 def current_nodes(resource: Resource) -> list[Node]:
-    """Return the distinct nodes on which a resource or its parts are active."""
+    """Return the distinct nodes on which a resource or its descendants are active."""
     if resource.kind == PRIMITIVE:
         return list(resource.found.running_on)
     nodes: list[Node] = []
@@ -92,20 +92,20 @@ def current_nodes(resource: Resource) -> list[Node]:
 
 
 def single_node(resource: Resource, current: bool = False) -> Node | None:
-    """Return the node of a resource where there is exactly one."""
+    """Return a resource's assigned or current node if it has exactly one, otherwise None."""
     nodes = current_nodes(resource) if current else assigned_nodes(resource)
     return nodes[0] if len(nodes) == 1 else None
 
 
 def assigned_score_of(resource: Resource) -> int:
-    """Return the score with which a resource (its first part) got its node."""
+    """Return the score with which a resource, or its first primitive, was assigned to its node."""
     while resource.children:
         resource = resource.children[0]
     return resource.placement.assigned_score
 
 
 def role_of(resource: Resource, current: bool) -> int:
-    """Return the role of a resource; of a group the highest of its members."""
+    """Return a resource's current or next role. For a group, return the highest role of its members."""
     if resource.kind == PRIMITIVE:
         return resource.found.orig_role if current else resource.placement.next_role
     return max(role_of(child, current) for child in resource.children)
@@ -119,7 +119,7 @@ def compatible_instance(
     current: bool,
     attribute: str | None = None,
 ) -> Resource | None:
-    """Return the instance of a clone that belongs with a resource: the one on the same node."""
+    """Return the clone instance to pair with a resource: the one on the same node, in the required role."""
     if not _placed(clone, current):
         return None
     node = single_node(dependent, current)
@@ -166,7 +166,7 @@ _NOBODY: list[Resource] = []
 
 
 def _placed(clone: Resource, current: bool) -> dict[int, list[Resource]]:
-    """Return by node index the instances, in their order, of which all is there; without blocked ones."""
+    """Return a clone's instances by node index, omitting those that are blocked or spread over several nodes."""
     if clone.placement.placed_at != clone.work.changes.count:
         clone.placement.placed = [None, None]
         clone.placement.placed_at = clone.work.changes.count
@@ -182,7 +182,7 @@ def _placed(clone: Resource, current: bool) -> dict[int, list[Resource]]:
 
 
 def sorted_nodes(cluster: Cluster, resource: Resource, active: Node | None = None) -> list[Node]:
-    """Return the nodes of a resource's table, best first."""
+    """Return a resource's allowed nodes, best first."""
     cluster.asked_for_load.add(resource.outermost().id)
     return sorted_by(cluster, resource.placement.allowed.scores, active)
 
@@ -197,7 +197,7 @@ def sorted_by(cluster: Cluster, scores: list[int], active: Node | None) -> list[
 def sort_nodes(
     cluster: Cluster, indices: list[int], scores: list[int], active: Node | None, strategy: str
 ) -> list[Node]:
-    """Sort nodes by score, then by how little they have to do, then the current one, then by name."""
+    """Sort nodes by score, then by load, then with the current node first, and finally by name."""
     nodes = cluster.nodes_by_index
     if strategy == "balanced":
         return _sort_balanced([nodes[index] for index in indices], scores, active)
@@ -215,10 +215,9 @@ def sort_nodes(
 
 
 def best_nodes(cluster: Cluster, scores: list[int], active: Node | None) -> list[Node]:
-    """Return the nodes that have the best of the scores, in the order in which they are taken; while assigning.
+    """Return the nodes with the highest score, best first. Valid only during assignment.
 
-    An unavailable node is as bad as a banned one. Where the strategy weighs what nodes have left, and
-    several are the best, none are left out.
+    An unavailable node counts as banned. If the balanced strategy must break a tie, all allowed nodes are returned.
     """
     strategy = cluster.options.placement_strategy
     usable = cluster.usable
@@ -247,7 +246,7 @@ def best_nodes(cluster: Cluster, scores: list[int], active: Node | None) -> list
 
 
 def _sort_balanced(nodes: list[Node], scores: list[int], active: Node | None) -> list[Node]:
-    """Sort nodes by score, then by what they have left."""
+    """Sort nodes by score and then by free capacity."""
 
     def compare(left: Node, right: Node) -> int:
         left_score = scores[left.index] if left.available() else MINUS_INFINITY
@@ -265,7 +264,7 @@ def _sort_balanced(nodes: list[Node], scores: list[int], active: Node | None) ->
 
 
 def compare_capacities(left: Node, right: Node) -> int:
-    """Compare what two nodes have left; negative where the left one has more of more kinds."""
+    """Compare two nodes' free capacity. The result is negative if `left` leads in more utilization attributes."""
     points = 0
     for name in left.utilization.keys() | right.utilization.keys():
         mine, theirs = left.utilization.get(name, 0), right.utilization.get(name, 0)

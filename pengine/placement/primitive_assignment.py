@@ -47,7 +47,7 @@ from pengine.vocabulary import (
 def assign_primitive(
     cluster: Cluster, assigner: Assigner, resource: Resource, prefer: Node | None, stop_if_fail: bool
 ) -> Node | None:
-    """Assign a primitive, after everything that its place depends on."""
+    """Assign a primitive to a node, after its parent and its colocation primaries."""
     parent = resource.parent
     if parent is not None and not parent.placement.assigning:
         assigner.assign(parent, prefer, stop_if_fail)
@@ -102,7 +102,7 @@ def _apply_colocations(cluster: Cluster, assigner: Assigner, resource: Resource,
 
 
 def _is_tied(resource: Resource) -> bool:
-    """Say whether there may be a colocation of a resource or of what it is part of; for most there is none."""
+    """Return whether any colocation may apply to a resource or its ancestors. This is a cheap pre-check."""
     current: Resource | None = resource
     while current is not None:
         if current.this_with or current.with_this or current.kind in (GROUP, BUNDLE):
@@ -114,7 +114,7 @@ def _is_tied(resource: Resource) -> bool:
 def apply_as_dependent(
     cluster: Cluster, assigner: Assigner, resource: Resource, colocation: Colocation, stop_if_fail: bool
 ) -> None:
-    """Let a resource follow what it must be with, which is assigned before it."""
+    """Assign a colocation's primary if necessary, then apply the colocation to the dependent's scores."""
     saved: list[int] | None = None
     if colocation.dependent_role >= PROMOTED or MINUS_INFINITY < colocation.score < 0:
         saved = resource.placement.allowed.scores[:]
@@ -126,7 +126,7 @@ def apply_as_dependent(
 
 
 def _keep(cluster: Cluster, resource: Resource, stop_if_fail: bool) -> None:
-    """Leave an unmanaged resource where it is."""
+    """Assign an unmanaged resource to its current node and role."""
     resource.placement.next_role = resource.found.orig_role
     node = current_node(resource)
     record(cluster, resource, node, forced=True, stop_if_fail=stop_if_fail)
@@ -135,7 +135,7 @@ def _keep(cluster: Cluster, resource: Resource, stop_if_fail: bool) -> None:
 
 
 def choose_node(cluster: Cluster, resource: Resource, prefer: Node | None, stop_if_fail: bool) -> None:
-    """Choose the best node: the preferred or present one where it is as good as any."""
+    """Assign a primitive to its best node. The preferred or current node wins a tie."""
     scores = resource.placement.allowed.scores
     current = current_node(resource)
     ranked = best_nodes(cluster, scores, current)
@@ -174,7 +174,7 @@ def choose_node(cluster: Cluster, resource: Resource, prefer: Node | None, stop_
 
 
 def _tied(ranked: list[Node], scores: list[int]) -> tuple[tuple[int, int], ...]:
-    """Return the nodes that are as good as the best one, and how many resources each has already."""
+    """Return the index and resource count of each node that ties for the best score, or () if there is no tie."""
     if len(ranked) < 2 or scores[ranked[1].index] != scores[ranked[0].index]:
         return ()
     best_score = scores[ranked[0].index]
@@ -184,14 +184,14 @@ def _tied(ranked: list[Node], scores: list[int]) -> tuple[tuple[int, int], ...]:
 
 
 def record(cluster: Cluster, resource: Resource, node: Node | None, *, forced: bool, stop_if_fail: bool) -> None:
-    """Decide on a node (or nowhere) for a resource and all below it."""
+    """Assign a resource and its descendants to a node, or to no node, and update the node's load and capacity."""
     if resource.kind != PRIMITIVE:
         for child in resource.children:
             record(cluster, child, node, forced=forced, stop_if_fail=stop_if_fail)
         return
     if node is not None and not forced:
         score = resource.placement.allowed.scores[node.index]
-        # a guest counts as one that will be up
+        # a guest node is assumed to become available
         if score < 0 or (not node.available() and not node.is_guest):
             if stop_if_fail:
                 resource.placement.next_role = STOPPED
@@ -209,7 +209,7 @@ def record(cluster: Cluster, resource: Resource, node: Node | None, *, forced: b
     node.assigned_count += 1
     resource.placement.allowed.counts[node.index] += 1
     for name, value in resource.utilization.items():
-        # What a node does not say that it has can't be used up, so that it never owes anything.
+        # A capacity that the node does not declare stays at 0 instead of becoming negative.
         node.utilization[name] = node.utilization[name] - value if name in node.utilization else 0
     say(cluster, Use(resource.id, node.name, resource.utilization))
 
@@ -233,14 +233,14 @@ def _update_remote_node(cluster: Cluster, connection: Resource) -> None:
 
 
 def print_scores(cluster: Cluster, resource: Resource, function: str) -> None:
-    """Keep the scores of a resource's table, as people may ask to see them."""
+    """Save a snapshot of a resource's scores for `crm_simulate --show-scores`."""
     if resource.removed:
         return
     cluster.score_rows.append(ScoreRow(f"pcmk__{function}_assign", resource.id, resource.placement.allowed.scores[:]))
 
 
 def print_scores_below(cluster: Cluster, resource: Resource, function: str) -> None:
-    """Keep the scores of a collective resource and of everything below it."""
+    """Save snapshots of the scores of a resource and its descendants."""
     if resource.removed:
         return
     print_scores(cluster, resource, function)

@@ -44,7 +44,7 @@ _NO_PROMOTION_SCORE = -1
 
 
 def add_promotion_scores(cluster: Cluster, clone: Resource) -> None:
-    """Let instances prefer the nodes where they would be promoted. Once for each clone."""
+    """Add positive promotion scores to the placement scores of a clone's instances, once per clone."""
     if clone.placement.promotion_added:
         return
     clone.placement.promotion_added = True
@@ -83,7 +83,7 @@ def promotion_score(cluster: Cluster, instance: Resource, node: Node) -> tuple[i
 
 
 def _nodes_concerned(cluster: Cluster, instance: Resource) -> list[Node]:
-    """Return the nodes on which an instance may have a promotion score: most, or in a running cluster few."""
+    """Return the nodes on which an instance may have a promotion score. In a running cluster there are few."""
     if instance.children or instance.settings.unique or not (instance.found.running_on or instance.found.known_on):
         return cluster.nodes
     places = _places(instance)
@@ -97,7 +97,7 @@ _NO_ATTRIBUTES: dict[str, str] = {}
 
 
 def _promotion_attributes(cluster: Cluster, instance: Resource, node: Node) -> dict[str, str]:
-    """Return the attributes of the node, or of its host where the resource is told about that one."""
+    """Return the node attributes that hold an instance's promotion score, observing container-attribute-target."""
     launcher = node.connection.launcher if node.connection is not None else None
     if launcher is None or instance.meta.get("container-attribute-target", "").lower() != "host":
         replica = promotable_replica(cluster, instance)
@@ -110,7 +110,7 @@ def _promotion_attributes(cluster: Cluster, instance: Resource, node: Node) -> d
 
 
 def _applies(instance: Resource, node: Node) -> bool:
-    """Say whether what the node says about its promotion concerns this instance."""
+    """Return whether the promotion score on a node applies to this instance."""
     if not instance.settings.unique:
         places = _places(instance)
         active = places.active.get(node.index)
@@ -124,7 +124,7 @@ def _applies(instance: Resource, node: Node) -> bool:
 
 
 def _places(instance: Resource) -> MemberPlaces:
-    """Return where the same part of every instance of the clone is; that is settled when it is asked for."""
+    """Return the nodes on which this primitive is active or was probed, across all instances of its clone."""
     clone = instance.top()
     direct = instance.parent is clone
     name = "" if direct else instance.base_id
@@ -138,7 +138,7 @@ def _places(instance: Resource) -> MemberPlaces:
 
 
 def choose_promoted(cluster: Cluster, clone: Resource) -> None:
-    """Give every instance its role."""
+    """Choose the next role of every instance of a promotable clone."""
     table = clone.placement.allowed
     for index in range(len(table.counts)):
         table.counts[index] = 0
@@ -198,7 +198,7 @@ def _set_priority(cluster: Cluster, clone: Resource, instance: Resource) -> None
 
 
 def make_unpromoted(resource: Resource) -> None:
-    """Let what is only started count as not promoted, as it does in a promotable clone."""
+    """Change the current role from Started to Unpromoted for a resource and its descendants."""
     if resource.found.orig_role == STARTED:
         resource.found.orig_role = UNPROMOTED
     for child in resource.children:
@@ -206,7 +206,7 @@ def make_unpromoted(resource: Resource) -> None:
 
 
 def _order_instances(cluster: Cluster, clone: Resource) -> None:
-    """Sort the instances by how much they should be promoted. Once for each clone."""
+    """Sort a clone's instances by promotion priority, once per clone."""
     if clone.placement.promotion_ordered:
         return
     clone.placement.promotion_ordered = True
@@ -238,7 +238,7 @@ def _order_instances(cluster: Cluster, clone: Resource) -> None:
             ban_everywhere(cluster, clone, "ticket", constraint.id)
     for instance in clone.children:
         node = single_node(instance)
-        if not instance.managed and instance.placement.next_role == PROMOTED:  # of a group that is its first member's
+        if not instance.managed and instance.placement.next_role == PROMOTED:  # a group has its first member's role
             instance.placement.promotion_priority = INFINITY
         elif node is None:
             instance.placement.promotion_priority = MINUS_INFINITY
@@ -276,7 +276,10 @@ def _compare_promotable(cluster: Cluster, left: Resource, right: Resource, wante
 
 
 def _role_on_assigned_node(cluster: Cluster, instance: Resource) -> int:
-    """Return the current role. An instance that moves leaves its data behind, so `as_run` it counts as stopped."""
+    """Return an instance's current role.
+
+    With `as_run`, a moving instance counts as stopped, as its data stays behind.
+    """
     moves = single_node(instance) not in current_nodes(instance)
     return STOPPED if moves and cluster.state.as_run else role_of(instance, True)
 

@@ -1,8 +1,8 @@
-"""Keeps a promotable bundle's primary on a replica that has the data.
+"""Keep a promotable bundle's primary on a replica that has the data.
 
 A replica keeps its name when its container moves, but its data stays on the old host. Agents identify the last primary
-by that name, so an empty replica can claim the highest promotion score as soon as it starts. Pacemaker promotes it.
-These rules apply only to documents read `as_run`.
+by that name, so an empty replica can claim the highest promotion score as soon as it starts. Pacemaker would promote
+it. These rules apply only with `ClusterState.as_run`.
 """
 
 from __future__ import annotations
@@ -41,9 +41,9 @@ def is_relocated(cluster: Cluster, replica: BundleReplica) -> bool:
 
 
 def postpone_relocated_replicas(cluster: Cluster, bundle: Resource) -> None:
-    """Keep relocated replicas stopped until the other replicas have had their chance to be promoted.
+    """Keep relocated replicas stopped until the other replicas have had a chance to be promoted.
 
-    The controller asks for a new decision after every start or promotion in a container.
+    The controller reruns the scheduler after every start or promotion in a container.
     """
     if not bundle.replicas or promotable_replica(cluster, bundle.replicas[0].container) is None:
         return

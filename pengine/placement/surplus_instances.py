@@ -12,7 +12,7 @@ from pengine.vocabulary import CLONE, PROMOTED
 
 
 def choose_surplus_instances(cluster: Cluster) -> None:
-    """Mark the least important active instances as removed. This applies only to documents read `as_run`."""
+    """Mark the least important instances beyond clone-max as removed. Applies only with `ClusterState.as_run`."""
     for clone in cluster.resources if cluster.state.as_run else ():
         if clone.kind != CLONE or not clone.anonymous():
             continue

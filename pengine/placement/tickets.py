@@ -27,7 +27,7 @@ _POLICIES = frozenset({"fence", "freeze", "demote", "stop"})
 
 
 def unpack_ticket(cluster: Cluster, definition: TicketDefinition) -> None:
-    """Apply a ticket constraint to the resources that it names."""
+    """Apply a ticket constraint to the resources that it refers to."""
     sets = definition.sets
     if definition.resource is not None:
         if is_tag(cluster, definition.resource):
@@ -61,7 +61,7 @@ def _add(cluster: Cluster, definition: TicketDefinition, resource: Resource, rol
 
 
 def _withhold(cluster: Cluster, resource: Resource, constraint: TicketConstraint, granted: bool) -> None:
-    """Draw the consequences of a ticket that is not there for a resource and all below it."""
+    """Apply the loss policy of a revoked or standby ticket to a resource and its descendants."""
     if resource.children:
         for child in resource.children:
             _withhold(cluster, child, constraint, granted)

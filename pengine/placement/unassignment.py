@@ -1,4 +1,4 @@
-"""Taking back where a resource goes, and deciding that it goes nowhere."""
+"""Undo the assignment of a resource, or assign it to no node."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pengine.vocabulary import OPTIONAL, PRIMITIVE, RUNNABLE, STOPPED
 
 
 def unassign(resource: Resource) -> None:
-    """Take back a decision, for a resource and all below it."""
+    """Undo the assignment of a resource and its descendants, and release their node capacity."""
     for child in resource.children:
         unassign(child)
     resource.placement.unassigned = True
@@ -23,7 +23,7 @@ def unassign(resource: Resource) -> None:
 
 
 def assign_nowhere(resource: Resource) -> None:
-    """Decide at once that a resource, and all below it, gets no node and is to be stopped."""
+    """Assign a resource and its descendants to no node, so that they are stopped."""
     for child in resource.children:
         assign_nowhere(child)
     if resource.kind == PRIMITIVE:
@@ -45,7 +45,7 @@ def postpone(primitive: Resource) -> None:
 
 
 def cancel_start(resource: Resource) -> None:
-    """Without a node nothing can start: stops become required, starts and monitors impossible."""
+    """For a resource without a node, make its stops required and its starts and recurring monitors unrunnable."""
     for action in reversed(resource.work.actions):
         if action.task == "stop":
             action.clear(OPTIONAL)

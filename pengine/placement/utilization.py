@@ -1,4 +1,4 @@
-"""Capacities of nodes and needs of resources: who fits where, and in which order resources choose.
+"""Utilization-based placement: check node capacity, and determine the order in which resources are assigned.
 
 Source: Pacemaker Explained, "Utilization and placement strategy".
 """
@@ -35,12 +35,15 @@ from pengine.vocabulary import (
 
 
 def has_room(node: Node, needs: dict[str, int]) -> bool:
-    """Say whether a node has enough left of everything."""
+    """Return whether a node has enough free capacity for every utilization attribute in `needs`."""
     return all(node.utilization.get(name, 0) >= value for name, value in needs.items())
 
 
 def ban_insufficient_nodes(cluster: Cluster, resource: Resource) -> Node | None:
-    """Ban a primitive from nodes without room; return the most capable node where none has room for all."""
+    """Ban a primitive from the nodes that lack capacity.
+
+    If no node can also hold its colocated resources, return the node with the most free capacity.
+    """
     scores = resource.placement.allowed.scores
     usable = [node for node in cluster.nodes if scores[node.index] >= 0 and node.available()]
     needs = _sum_of(_colocated(resource))
@@ -61,7 +64,7 @@ def ban_insufficient_nodes(cluster: Cluster, resource: Resource) -> Node | None:
 
 
 def _colocated(resource: Resource) -> list[Resource]:
-    """Return what must be where the resource is, newest first, the resource itself included."""
+    """Return a resource and all resources that must run on the same node, most recently found first."""
     found: list[Resource] = []
     _find_colocated(resource, resource, found)
     return found
@@ -124,15 +127,15 @@ def _add_needs(resource: Resource, counted: list[Resource], needs: dict[str, int
         if resource.children:
             _add_needs(resource.children[0], counted, needs)
     elif resource.replicas:
-        # Also where the container itself is among those that are counted.
+        # The container is added even if it is already in `counted`.
         _add_needs(resource.replicas[0].container, counted, needs)
 
 
-# The order in which resources choose
+# Assignment order
 
 
 def sort_resources(cluster: Cluster) -> dict[str, Place]:
-    """Put top-level resources into the order in which they choose under a placement strategy; return their ranks."""
+    """Sort the top-level resources into the assignment order of a placement strategy, and return their ranks."""
     indices = list(range(len(cluster.nodes_by_index)))
     global_scores = [node.score for node in cluster.nodes_by_index]
     nodes = sort_nodes(cluster, indices, global_scores, None, cluster.options.placement_strategy)
@@ -153,7 +156,7 @@ def _standing(cluster: Cluster, resource: Resource) -> Standing:
     table = _fresh_table(cluster, resource, own)
     scores = [MINUS_INFINITY if score == ABSENT else score for score in table]
     colocations = this_with_colocations(own)
-    # Those that are decided about have their scores for the nodes as they are, whatever they follow.
+    # `follows` must not change this run's ranking, so it is set only if all unavailable nodes are already banned.
     follows = bool(colocations) and all(
         score == MINUS_INFINITY for score, usable in zip(scores, cluster.usable, strict=True) if not usable
     )

@@ -1,4 +1,4 @@
-"""What need not be decided anew, because nothing has changed for it.
+"""Optimisations that let the scheduler skip resources that are already in their desired state.
 
-Only saves time: every decision would be the same without this room.
+They only save time. Every transition would be the same without them.
 """

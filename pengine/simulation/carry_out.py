@@ -1,10 +1,8 @@
-"""Carries out a transition graph on paper: what would happen, and what the status would then be.
+"""Simulate the execution of a transition graph and compute the resulting status.
 
-Every action succeeds at once, but for those that are to fail. The order is that in which the controller would find
-actions ready when it goes over the graph again and again. After a failure only what has the highest priority goes on,
-and points of the graph that do not depend on what failed.
-
-See docs/design/scheduler.md, "Simulation".
+Every action succeeds immediately unless a failure is injected. Actions run in the order in which repeated passes over
+the graph find them ready. After a failure, only actions with the highest priority and pseudo-actions that do not depend
+on the failed action still run. See docs/design/scheduler.md.
 """
 
 from __future__ import annotations
@@ -40,16 +38,16 @@ from pengine.simulation.events import (
 )
 
 FAKE_UUID = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"
-"""Stands for the controller in the transition keys of results that no controller asked for."""
+"""The controller UUID in the transition keys of simulated results."""
 NOT_RUNNING = 7
 PRETENDED_REASON = "User-injected result"
 DOWN = {"in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down"}
-"""What the state of a node says after it was fenced or went away."""
+"""The `node_state` attributes of a node that was fenced or has left the cluster."""
 _KEPT_BY_KEY = frozenset({"migrate_to", "migrate_from", "notify"})
 
 
 class OperationFailure(msgspec.Struct):
-    """A result that an operation is to have: of a resource (or an instance of one), on a node."""
+    """An exit code to inject for an operation of a resource on a node."""
 
     resource: str
     task: str
@@ -59,10 +57,10 @@ class OperationFailure(msgspec.Struct):
 
 
 class Simulation(msgspec.Struct):
-    """What came out.
+    """The result of simulating a transition.
 
-    `events` tells what was done, `changes` what that wrote into the status, `state` is the document afterwards;
-    `complete` says whether the graph could be carried out (one that a failure stopped counts as carried out).
+    `events` lists the executed actions, `changes` lists the status updates, and `state` is the resulting cluster state.
+    `complete` is false if the graph stalled for a reason other than an injected failure.
     """
 
     events: list[Event]
@@ -72,22 +70,22 @@ class Simulation(msgspec.Struct):
 
 
 def simulate(cluster: Cluster, graph: Graph, failures: tuple[OperationFailure, ...] = ()) -> Simulation:
-    """Carry out a graph that was made for a cluster."""
+    """Simulate the execution of a cluster's transition graph, with the given failures injected."""
     return _Simulator(cluster, graph, failures).run()
 
 
 def fail_count_after(count: str | None, *, fatal: bool) -> str:
-    """Return a fail count after one more failure; `fatal` where one is enough for the resource to leave the node."""
+    """Return a fail count after one more failure. A `fatal` failure sets it to INFINITY."""
     return format_score(INFINITY) if fatal else format_score(min(score_or(count) + 1, INFINITY))
 
 
 def counts_as_failure(rc: int, interval_ms: int) -> bool:
-    """Say whether a pretended result is a failure; a probe that finds nothing active is none."""
+    """Return whether an injected exit code is a failure. "Not running" is one only for a recurring operation."""
     return rc != 0 and (rc != NOT_RUNNING or interval_ms > 0)
 
 
 class _Histories:
-    """The histories of one node, to which results are added: found by name, as there is one for each resource."""
+    """The operation histories of one node during a simulation, indexed by resource name."""
 
     __slots__ = ("_places", "all")
 
@@ -98,12 +96,12 @@ class _Histories:
             self._places.setdefault(history.id, []).append(place)
 
     def place_of(self, name: str) -> int | None:
-        """Return the index of the history with a name; where a document has several, none is the one to continue."""
+        """Return the index of the history with this name, or None unless there is exactly one."""
         places = self._places.get(name, [])
         return places[0] if len(places) == 1 else None
 
     def put(self, place: int | None, history: ResourceHistory) -> None:
-        """Let a history take a place, or come last."""
+        """Replace the history at an index, or append it if the index is None."""
         if place is not None:
             self.all[place] = history
             return
@@ -120,7 +118,7 @@ class _Simulator:
         self._changes: list[Change] = []
         self._status = list(cluster.state.node_status)
         self._histories: dict[int, _Histories] = {}
-        """By the index of a status its histories, once there was a result; those in the status are old then."""
+        """The updated histories, by index in `_status`. They supersede the histories stored there."""
         self._names = set(cluster.by_id) | _history_names(cluster.resources)
         self._failed: set[int] = set()
 
@@ -145,10 +143,9 @@ class _Simulator:
         return Simulation(self._events, self._changes, self._state(), not waiting or bool(self._failed))
 
     def _is_given_up(self, synapse: Synapse) -> bool:
-        """Say whether a failure keeps a synapse from being carried out.
+        """Return whether a synapse is skipped because of a failure.
 
-        What has the highest priority goes on in any case; of the rest only points of the graph that do not depend on
-        what failed.
+        Synapses with the highest priority still run, as do pseudo-actions that do not depend on the failed action.
         """
         if not self._failed or synapse.priority >= INFINITY:
             return False
@@ -249,7 +246,7 @@ class _Simulator:
         self._changes.append(HistoryWritten(old.id or "", old.name or "", after, entries))
 
     def _pretend(self, action: Action, interval_ms: int, position: int) -> int | None:
-        """Return the result that an operation is to have, after its failure was counted; None: as expected."""
+        """Return the exit code to inject for an operation, or None. A failure also updates the fail count."""
         assert action.resource is not None
         node = action.node_name or ""
         names = [action.resource.id] + ([action.resource.long_id] if action.resource.long_id is not None else [])
@@ -286,11 +283,11 @@ class _Simulator:
     def _entries(
         self, action: Action, attributes: dict[str, str], interval: int, rc: int | None, history: ResourceHistory
     ) -> tuple[HistoryEntry, ...]:
-        """Return what the result of an operation writes into the history: one entry, or two of a failure."""
+        """Return the history entries for an operation's result. A failure may produce two."""
         target_rc = leading_integer(attributes.get("CRM_meta_op_target_rc")) or 0
         task = "start" if action.task == "reload-agent" else action.task
         assert action.resource is not None
-        # Named by what the graph calls the resource, also in a history that is kept under another name.
+        # The entries use the resource id from the graph, even if the history is stored under another name.
         return result_entries(
             history,
             action.resource.id,
@@ -308,7 +305,7 @@ class _Simulator:
 
 
 def _notify_id(action: Action, attributes: dict[str, str]) -> str | None:
-    """Return the id of the entry of a notification: it says before or after what; None: it is none."""
+    """Return the history entry id for a notify action, or None for any other action."""
     kind, operation = attributes.get("CRM_meta_notify_type"), attributes.get("CRM_meta_notify_operation")
     if action.task != "notify" or action.resource is None or kind is None or operation is None:
         return None
@@ -330,10 +327,10 @@ def result_entries(
     migrate_target: str | None = None,
     notify_id: str | None = None,
 ) -> tuple[HistoryEntry, ...]:
-    """Return what a result writes into a history: one entry, or two where an operation that does not recur failed.
+    """Return the history entries for a result: two for a failed non-recurring operation, otherwise one.
 
-    `resource` is the name in their keys. `now` is in seconds since the epoch; `reason` is kept with a failure. The
-    history is not changed.
+    `resource` is the name to use in their keys. `now` is in seconds since the epoch, and `reason` is the exit reason
+    for a failure. `history` is not modified.
     """
     key = operation_key(resource, task, interval_ms)
     if task in _KEPT_BY_KEY:
@@ -343,7 +340,7 @@ def result_entries(
     else:
         identifiers = [key if interval_ms else f"{resource}_last_0"]
     if task == "notify":
-        rc = 0  # its failures are not heeded
+        rc = 0  # notification failures are ignored
     call_id = max((item.call_id for item in history.entries), default=0) + 1
     transition_key = f"{call_id}:-1:{target_rc}:{FAKE_UUID}"
     return tuple(
@@ -386,7 +383,7 @@ def _new_history(resource: ResourceRef) -> ResourceHistory:
 
 
 def _with_entries(history: ResourceHistory, entries: tuple[HistoryEntry, ...]) -> ResourceHistory:
-    """Return a history with new results: in the place of older ones, of which what was not written anew remains."""
+    """Return a history with entries added or replaced. A replaced entry keeps its restart and secure digests."""
     kept = list(history.entries)
     for entry in entries:
         for position, item in enumerate(kept):
@@ -419,7 +416,7 @@ def _value_of(block: NameValueBlock, name: str) -> str | None:
 
 
 def _with_value(block: NameValueBlock, set_id: str, name: str, value: str) -> NameValueBlock:
-    """Return a block with one value changed, or added to its first set in the document (which comes last here)."""
+    """Return a block with one value set. A new name goes into the document's first set, which is last in the block."""
     position = next(
         (place for place, item in enumerate(block.sets) if any(known == name for known, _ in item.pairs)),
         len(block.sets) - 1,

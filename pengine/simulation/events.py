@@ -1,4 +1,4 @@
-"""What happens when a transition graph is carried out on paper: events, for people, and changes of the status."""
+"""The events and status changes that a simulated transition produces."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from pengine.document.state import HistoryEntry, ResourceHistory
 
 
 class PseudoActionDone(msgspec.Struct):
-    """A point of the graph was passed; `node` only where the point belongs to one."""
+    """A pseudo-action was completed. `node` is None unless the action belongs to a node."""
 
     task_key: str
     node: str | None
 
 
 class ResourceActionDone(msgspec.Struct):
-    """A node was told to do an operation of a resource; `interval_ms` is 0 where it does not recur."""
+    """A resource operation was executed. `interval_ms` is 0 for a non-recurring operation."""
 
     resource: str
     task: str
@@ -24,7 +24,7 @@ class ResourceActionDone(msgspec.Struct):
 
 
 class ClusterActionDone(msgspec.Struct):
-    """The controller of a node did something itself, for a resource or not."""
+    """A controller executed a cluster action, such as a shutdown or clearing a fail count."""
 
     task: str
     resource: str | None
@@ -39,14 +39,14 @@ class NodeFenced(msgspec.Struct):
 
 
 class ResultPretended(msgspec.Struct):
-    """The result of an action of the graph is not the expected one, as was asked for."""
+    """An injected exit code replaced the expected result of an action."""
 
     action_id: int
     rc: int
 
 
 class AttributeWritten(msgspec.Struct):
-    """A transient attribute of a node got a value."""
+    """A transient node attribute was set."""
 
     node_id: str
     node_name: str
@@ -55,14 +55,14 @@ class AttributeWritten(msgspec.Struct):
 
 
 class NodeDown(msgspec.Struct):
-    """A node is down: of its state only that is left."""
+    """A node was marked as down, and its history and transient attributes were erased."""
 
     node_id: str
     node_name: str
 
 
 class HistoryWritten(msgspec.Struct):
-    """The history of a resource on a node got new entries; `history` holds them already."""
+    """Entries were added to a resource's history on a node. `history` already includes them."""
 
     node_id: str
     node_name: str

@@ -1,4 +1,4 @@
-"""What the recorded history means: which nodes are up, where each resource runs, what failed.
+"""The first scheduler stage: determine from the status section which nodes are up and where resources are active.
 
-The first stage of a decision. It fills the nodes and resources of `run` and asks for fencing where it must.
+It also records failures and requests fencing where necessary.
 """

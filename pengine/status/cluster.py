@@ -1,4 +1,4 @@
-"""The working data as a document describes them, before any decision: all that a status needs of the policy engine."""
+"""Build the current cluster state from the parsed CIB. Status displays need only this part of the scheduler."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ def read_cluster(
     departures: dict[str, Departure] | None = None,
     confirmed: Collection[str] = (),
 ) -> Cluster:
-    """Return the working data as the document describes them, before any decision.
+    """Return the working data for the cluster's current state, without scheduling anything.
 
-    `departures` are the clones, by their ids, of which the state has no more than what is said there. `confirmed` are
-    the ids of primitives that are known to run as they are configured.
+    `departures` lists the clones, by id, of which only some instances are built. `confirmed` lists the primitives that
+    are already known to run with their current parameters.
     """
     cluster = Cluster(state, now)
     if departures is not None:

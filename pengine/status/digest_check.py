@@ -1,4 +1,4 @@
-"""Compares the parameters with which an operation ran with those that it would get now."""
+"""Detect configuration changes by comparing an operation's recorded parameter digests with the current ones."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pengine.status.resource_state import current_node
 _HOST_OF_CONTAINER = "#uname"
 
 _NEVER_EQUAL = ""
-"""No digest is empty."""
+"""A value that matches no real digest."""
 
 MATCH, UNKNOWN_DIGEST, MISMATCH, NEEDS_RESTART = 0, 1, 2, 3
 
@@ -25,7 +25,7 @@ MATCH, UNKNOWN_DIGEST, MISMATCH, NEEDS_RESTART = 0, 1, 2, 3
 def current_parameters(
     cluster: Cluster, resource: Resource, task: str, interval_ms: int, node: Node
 ) -> tuple[dict[str, str], bool]:
-    """Return all parameters of an operation now, and whether any of them are the operation's own."""
+    """Return an operation's current parameters, and whether any are defined on the operation itself."""
     values = dict(parameters_on(cluster, resource, node))
     name_host(resource, values)
     operation = find_operation(resource, task, interval_ms, True)
@@ -40,7 +40,7 @@ def current_parameters(
 
 
 def has_floating_address(cluster: Cluster, resource: Resource) -> bool:
-    """Say whether a bundle's connection goes to whatever host its container is on."""
+    """Return whether a resource is a bundle connection that uses its container's host as its address."""
     return (
         resource.is_connection
         and resource.launcher is not None
@@ -49,7 +49,7 @@ def has_floating_address(cluster: Cluster, resource: Resource) -> bool:
 
 
 def name_host(resource: Resource, values: dict[str, str]) -> None:
-    """Put the host of the container where a bundle's connection has no address of its own."""
+    """Replace the placeholder address of a bundle connection with the name of its container's host."""
     if values.get("addr") != _HOST_OF_CONTAINER or resource.launcher is None:
         return
     host = resource.launcher.placement.assigned or current_node(resource.launcher)
@@ -58,9 +58,9 @@ def name_host(resource: Resource, values: dict[str, str]) -> None:
 
 
 def compare_digests(cluster: Cluster, resource: Resource, entry: HistoryEntry, node: Node) -> int:
-    """Say how the present configuration differs from that of a recorded operation.
+    """Compare a recorded operation with the configuration: return MATCH, MISMATCH, NEEDS_RESTART or UNKNOWN_DIGEST.
 
-    A recurring operation whose failure has expired counts as changed so much that it has to be started anew.
+    A recurring operation whose failure has expired gives NEEDS_RESTART, so that it is rescheduled.
     """
     expired = (resource.id, entry.id) in node.expired_entries
     recorded = _NEVER_EQUAL if expired else entry.restart_digest
@@ -79,7 +79,7 @@ def compare_digests(cluster: Cluster, resource: Resource, entry: HistoryEntry, n
 
 
 def runs_as_configured(cluster: Cluster, resource: Resource, node: Node, history: ResourceHistory) -> bool:
-    """Say whether a resource that was started and is monitored got what it would get now, and nothing else changed."""
+    """Return whether a running resource's recorded agent, parameters and monitors all match the configuration."""
     if (
         resource.removed
         or resource.maintenance
@@ -99,7 +99,7 @@ def runs_as_configured(cluster: Cluster, resource: Resource, node: Node, history
 def _digests(
     cluster: Cluster, resource: Resource, entry: HistoryEntry, node: Node, *, with_restart: bool
 ) -> OperationDigests:
-    """Calculate the digests, once for all nodes and instances where the parameters are the same."""
+    """Return an operation's current digests, cached across nodes and instances if the parameters are the same."""
     if resource.launcher is not None:
         return _calculate(cluster, resource, entry, node, with_restart=with_restart)
     covered = entry.force_restart if with_restart else None
@@ -113,7 +113,7 @@ def _digests(
 
 
 def _is_different_elsewhere(resource: Resource, entry: HistoryEntry) -> bool:
-    """Say whether an operation may have other parameters on other nodes."""
+    """Return whether an operation's parameters can differ between nodes."""
     operation = find_operation(resource, entry.task, entry.interval_ms, True)
     return (
         resource.is_fence_device
@@ -134,7 +134,7 @@ def _calculate(
 
 
 def only_secrets_changed(cluster: Cluster, resource: Resource, entry: HistoryEntry, node: Node) -> bool:
-    """Say whether a published document, in which secrets are masked, differs from the history in nothing else."""
+    """Return whether a sanitised CIB differs from a recorded operation only in its masked secret parameters."""
     if entry.secure_digest is None or not cluster.sanitized:
         return False
     values, _ = current_parameters(cluster, resource, entry.task, entry.interval_ms, node)

@@ -1,7 +1,7 @@
-"""Interprets a history that was erased while its resource may have been active (`crmd.recorded.last_roles`).
+"""Interpret a history that was erased while its resource may have been active (see `crmd.recorded.last_roles`).
 
-A configured resource is probed. A removed resource, or a surplus replica of a bundle, counts as active in its last
-role instead, so that it is demoted and stopped like any other. These rules apply only to documents read `as_run`.
+A configured resource is probed. A removed resource or a surplus bundle replica is instead considered active in its last
+role, so that it is demoted and stopped normally. These rules apply only with `ClusterState.as_run`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ def is_erased(cluster: Cluster, history: ResourceHistory) -> bool:
 
 
 def with_assumed_result(cluster: Cluster, node: Node, history: ResourceHistory) -> ResourceHistory:
-    """Return an erased history with a result that stands for its last role, if no probe will provide one."""
+    """Return an erased history with a synthetic result for its last role, unless a probe will determine the state."""
     is_up = not node.is_known_down if node.is_remote_kind else node.online or node.unclean
     if not is_up or configured_resource(cluster, node, history.id) is not None:
         return history

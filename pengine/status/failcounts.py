@@ -1,4 +1,4 @@
-"""How often a resource has failed on a node, and whether that still counts.
+"""Read, expire and clear the fail counts of resources.
 
 Source: Pacemaker Explained, "Failure counts".
 """
@@ -16,14 +16,14 @@ from pengine.vocabulary import BUNDLE
 
 
 class FailCount(msgspec.Struct):
-    """A sum of failures and the time of the last one (0: unknown)."""
+    """A fail count and the time of the last failure, which is 0 if unknown."""
 
     count: int
     last: int
 
 
 def raw_failcount(resource: Resource, node: Node) -> FailCount:
-    """Return all failures of a primitive on a node, as the node's attributes tell."""
+    """Return a primitive's total fail count from a node's attributes, including expired failures."""
     name = resource.history_id or resource.id
     anonymous = not resource.settings.unique
     if anonymous:
@@ -52,10 +52,11 @@ def failcount(
     with_launched: bool = False,
     entry: HistoryEntry | None = None,
 ) -> FailCount:
-    """Return the failures of a primitive on a node; effective ones leave out what has expired.
+    """Return a primitive's fail count on a node. With `effective`, expired failures are excluded.
 
-    Those of what it launches are its own where they drive it away, not where failures are forgotten. While the history
-    is read, only the `entry` that is looked at can say that failures never expire; later any can.
+    `with_launched` includes the failures of resources inside the primitive, which count towards its migration
+    threshold. A failure with on-fail=block disables expiry. If `entry` is given, only that history entry is checked for
+    such a failure.
     """
     total = raw_failcount(resource, node)
     if (
@@ -81,7 +82,7 @@ def _is_bundle_container(resource: Resource) -> bool:
 
 
 def _blocked_failure(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry | None) -> bool:
-    """Say whether an operation with a literal on-fail="block" has failed here: a certain one, or any."""
+    """Return whether an operation with an explicit on-fail=block has failed, in `entry` or else in any entry."""
     blocking = [
         operation for operation in resource.definition.operations if operation.attributes.get("on-fail") == "block"
     ]
@@ -105,7 +106,7 @@ def _blocked_failure(cluster: Cluster, resource: Resource, node: Node, entry: Hi
 
 
 def expected_rc(entry: HistoryEntry) -> int:
-    """Return the exit code that the operation's transition expected; -1 where that is unknown."""
+    """Return the exit code that the transition expected for an operation, or -1 if it is unknown."""
     if entry.transition_key is None:
         return -1
     parts = entry.transition_key.split(":", 3)
@@ -116,7 +117,7 @@ def expected_rc(entry: HistoryEntry) -> int:
 
 
 def clear_failcount(cluster: Cluster, resource: Resource, node: Node, reason: str) -> Action:
-    """Ask that the failures of a resource on a node be forgotten."""
+    """Schedule an action that clears a resource's fail count on a node."""
     action = request(cluster, resource, operation_key(resource.id, "clear_failcount"), "clear_failcount", node, False)
     action.meta["op_no_wait"] = "true"
     cluster.clear_failcounts.add((resource.id, node.index))
@@ -125,12 +126,12 @@ def clear_failcount(cluster: Cluster, resource: Resource, node: Node, reason: st
 
 
 def is_being_forgotten(cluster: Cluster, resource: Resource, node: Node) -> bool:
-    """Say whether the failures of a resource on a node are to be forgotten, as far as was decided by now."""
+    """Return whether this run has already scheduled the clearing of a resource's fail count on a node."""
     return (resource.id, node.index) in cluster.clear_failcounts
 
 
 def reaches_threshold(cluster: Cluster, resource: Resource, node: Node) -> int:
-    """Return the number of failures where it reaches the migration threshold, else 0."""
+    """Return the fail count if it has reached migration-threshold, otherwise 0."""
     if resource.settings.threshold == 0 or resource.found.failure_ignored:
         return 0
     count = failcount(cluster, resource, node, effective=True, with_launched=True).count

@@ -1,4 +1,4 @@
-"""What the history of operations says about a resource on a node: its role there, and what went wrong.
+"""Derive a resource's role and failures on a node from its operation history.
 
 Source: Pacemaker Explained, "How the history is interpreted" (rc codes).
 """
@@ -32,18 +32,18 @@ from pengine.vocabulary import (
 
 
 def read_resource_history(cluster: Cluster, node: Node, history: ResourceHistory) -> None:
-    """Interpret one `lrm_resource` of a node."""
+    """Update a resource's state from its operation history on one node."""
     if history.not_running and _take_as_stopped(cluster, node, history):
         return
     if cluster.state.as_run and why_not_run(history.standard):
-        return  # an earlier version tried to run it
+        return  # left by an earlier version that tried to run this agent class
     if is_erased(cluster, history):
         history = with_assumed_result(cluster, node, history)
     if not history.entries and not (cluster.options.shutdown_lock and history.shutdown_lock is not None):
         return
     resource = find_history_owner(cluster, node, history)
     if resource is None or resource.not_run:
-        # What runs was started while the name was that of something else.
+        # The history belongs to a former resource with this id.
         if not history.entries or (resource is not None and history.not_running):
             return
         resource = removed_resource(cluster, node, history)
@@ -58,9 +58,9 @@ def read_resource_history(cluster: Cluster, node: Node, history: ResourceHistory
 
 
 def _take_as_stopped(cluster: Cluster, node: Node, history: ResourceHistory) -> bool:
-    """Take in a history that says only that a resource is stopped, as most do; False where there is more to it.
+    """Fast path for the most common history: a single probe that found the resource stopped.
 
-    That is: a single probe found nothing, the resource is no instance of a clone, and nothing about it depends on that.
+    Return False if the history needs full processing, for example for a clone instance.
     """
     resource = cluster.by_id.get(history.id)
     if resource is None or resource.kind != PRIMITIVE or history.shutdown_lock is not None:
@@ -85,7 +85,7 @@ def _take_as_stopped(cluster: Cluster, node: Node, history: ResourceHistory) -> 
 
 
 def _read_entries(cluster: Cluster, resource: Resource, node: Node, history: ResourceHistory) -> int:
-    """Interpret the results of operations one by one; return what has to be done about their failures."""
+    """Process the operation results in order, and return the failure policy to apply."""
     entries = sort_entries(history.entries)
     is_well = _runs_well(entries) and not _may_expire(resource, node)
     if not (is_well and runs_as_configured(cluster, resource, node, history)):
@@ -105,12 +105,12 @@ def _read_entries(cluster: Cluster, resource: Resource, node: Node, history: Res
 
 
 def _may_expire(resource: Resource, node: Node) -> bool:
-    """Say whether the age of a result may matter, which it does only where failures were counted."""
+    """Return whether results can expire, which requires a failure-timeout and a fail count on the node."""
     return resource.settings.failure_timeout_ms > 0 and node.failures_recorded
 
 
 def _runs_well(entries: list[HistoryEntry]) -> bool:
-    """Say whether a resource was started, is monitored since, and nothing else is known: most that run are so."""
+    """Return whether a history consists of just a successful start and a successful recurring monitor."""
     if len(entries) != 2:
         return False
     start, monitor = entries
@@ -126,7 +126,7 @@ def _runs_well(entries: list[HistoryEntry]) -> bool:
 
 
 def _keep_recurring(cluster: Cluster, resource: Resource, node: Node, entries: list[HistoryEntry]) -> None:
-    """Note the recurring operations that are running: as actions that need not be done again."""
+    """Create optional actions for the active recurring operations, so that they are not scheduled again."""
     if not node.online or not any(entry.interval_ms for entry in entries):
         return
     start_index, stop_index = active_range(entries)

@@ -1,4 +1,4 @@
-"""The order in which recorded operations were carried out, and from where on recurring ones are still active."""
+"""Sort history entries chronologically, and determine which recurring operations are still active."""
 
 from __future__ import annotations
 
@@ -7,22 +7,22 @@ from pengine.document.state import HistoryEntry
 from pengine.merge_sort import merge_sort
 
 _SIMULATED = -1
-"""The number of the transition of results that were put in by hand."""
+"""The transition number of simulated or injected results."""
 _UNORDERED = ":stopped-by-", ":probed-by-"
-"""What stands for the controller in the keys of operations that none has ordered."""
+"""Markers in the transition keys of operations that a node ran without a request from the DC."""
 
 
 def sort_entries(entries: tuple[HistoryEntry, ...]) -> list[HistoryEntry]:
-    """Return the entries in the order in which the operations were carried out."""
+    """Return history entries in the order of execution."""
     if len(entries) < 2:
         return list(entries)
-    if len(entries) == 2:  # what runs has been started and is monitored
+    if len(entries) == 2:  # the common case: a start and a monitor
         first, second = entries
         if first.id != second.id and first.call_id != second.call_id and min(first.call_id, second.call_id) >= 0:
             return [first, second] if first.call_id < second.call_id else [second, first]
     calls = {entry.call_id for entry in entries}
     if len(calls) == len(entries) == len({entry.id for entry in entries}) and min(calls) >= 0:
-        return sorted(entries, key=_call)  # nothing but the number of the call can decide
+        return sorted(entries, key=_call)  # the call ids alone determine the order
     return merge_sort(entries[::-1], compare_entries)
 
 
@@ -31,7 +31,7 @@ def _call(entry: HistoryEntry) -> int:
 
 
 def compare_entries(left: HistoryEntry, right: HistoryEntry) -> int:
-    """Compare two entries of one resource on one node by age; negative: `left` is older."""
+    """Compare two history entries of one resource on one node. The result is negative if `left` is older."""
     if left.id == right.id or (left.call_id == -1 and right.call_id == -1):
         return 0
     if left.call_id >= 0 and right.call_id >= 0:
@@ -42,10 +42,11 @@ def compare_entries(left: HistoryEntry, right: HistoryEntry) -> int:
 
 
 def compare_decisions(left: HistoryEntry, right: HistoryEntry) -> int | None:
-    """Compare two entries of one resource on any nodes by the decisions that ordered them; negative: `left` is older.
+    """Compare two history entries from any nodes by transition number. The result is negative if `left` is older.
 
-    0: one decision ordered both. None: nothing tells, since only one controller's numbers can be compared, and two
-    machines' clocks never. What a simulation put in comes after all that happened, and has the time of its one clock.
+    Return 0 for the same transition. Return None if the order is unknown: only the numbers of one controller are
+    comparable, and the clocks of two nodes never are. Simulated results come after all real ones, and are compared with
+    each other by time.
     """
     left_origin, right_origin = _transition(left), _transition(right)
     if left_origin is None or right_origin is None or is_unordered(left) or is_unordered(right):
@@ -61,7 +62,7 @@ def compare_decisions(left: HistoryEntry, right: HistoryEntry) -> int | None:
 
 
 def is_unordered(entry: HistoryEntry) -> bool:
-    """Say whether a node did this by itself, and so whatever was under way elsewhere."""
+    """Return whether a node ran an operation on its own initiative, regardless of operations on other nodes."""
     return any(word in (entry.transition_key or "") for word in _UNORDERED)
 
 
@@ -73,7 +74,7 @@ def _compare_times(left: HistoryEntry, right: HistoryEntry) -> int:
 
 
 def _compare_by_transition(left: HistoryEntry, right: HistoryEntry) -> int:
-    """Compare where one operation is pending and so has no call id yet."""
+    """Compare two history entries when one is pending and has no call id yet."""
     left_origin, right_origin = _transition(left), _transition(right)
     if left_origin is None or right_origin is None:
         return 0
@@ -87,7 +88,7 @@ def _compare_by_transition(left: HistoryEntry, right: HistoryEntry) -> int:
 
 
 def _transition(entry: HistoryEntry) -> tuple[str, int] | None:
-    """Return (uuid, transition number) of an entry's magic `STATUS:RC;ACTION:TRANSITION:TARGETRC:UUID`."""
+    """Return the UUID and transition number from a transition-magic value, `STATUS:RC;ACTION:TRANSITION:RC:UUID`."""
     if entry.transition_magic is None:
         return None
     parts = entry.transition_magic.partition(";")[2].split(":", 3)
@@ -98,7 +99,7 @@ def _transition(entry: HistoryEntry) -> tuple[str, int] | None:
 
 
 def active_range(entries: list[HistoryEntry]) -> tuple[int, int]:
-    """Return (start index, stop index): from where on recurring operations are active, and the last stop."""
+    """Return the indexes of the last start and the last stop, which delimit the active recurring operations."""
     stop_index = start_index = implied_start = implied_monitor = -1
     for position, entry in enumerate(entries):
         if entry.task == "stop" and entry.status == 0:

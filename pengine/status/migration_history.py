@@ -1,17 +1,17 @@
-"""What the history of a live migration says about where a resource is now.
+"""Determine from the operation histories where a resource is after a live migration.
 
-A migration is a departure (`migrate_to`) on one node and an arrival (`migrate_from`) on another. Either may be missing,
-pending, failed, or left from an earlier journey. What came first is told by one node's call numbers and by one
-controller's decisions, never by two machines' clocks:
+A migration consists of `migrate_to` on the source (the departure) and `migrate_from` on the target (the arrival).
+Either entry may be missing, pending, failed, or left over from an earlier migration. Entries are ordered by the call
+ids of one node or the transition numbers of one controller, never by the clocks of two nodes. The rules are:
 
-- An arrival is over with the next stop or departure on its node.
-- A departure is *answered* when the target has confirmed the arrival since, or that nothing is there.
-- An announcement (`pengine.transition.announcements`) is answered by whatever is ordered next on its node, but for an
-  *early stop*: one that could not wait for the fencing of the source.
-- Both histories may be gone. So whatever lost node may have a guest may be sending it: a probe waits for its fencing,
-  or is an *early probe*, which is made again.
+- A `migrate_from` is superseded by the next stop or `migrate_to` on its node.
+- A `migrate_to` is *resolved* once the target has confirmed either that the resource arrived or that it is not there.
+- An announcement (see `pengine.transition.announcements`) is resolved by the next operation that the DC requests on its
+  node. The exception is an *early stop*: a stop that could not wait for the source to be fenced.
+- Both histories may be lost, so any lost node that may be running the resource may also be migrating it. A probe
+  therefore waits for that node to be fenced. If it cannot wait, it is an *early probe* and is repeated later.
 
-Where nothing proves an answer, the resource may be on the target: see `settle_possible_arrivals`.
+Unless a migration is provably resolved, the resource may be on the target. See `settle_possible_arrivals`.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ Entries = Sequence[HistoryEntry]
 
 
 class _Journey:
-    """A departure, and what the histories of both nodes say of it."""
+    """A `migrate_to` entry and the related history on its source and target nodes."""
 
     def __init__(self, cluster: Cluster, resource: Resource, source: Node, departure: HistoryEntry) -> None:
         name = (departure.migrate_target or "").lower()
@@ -50,19 +50,19 @@ class _Journey:
         self.departure = departure
         self.there = _entries(cluster, resource, name)
         self.since = _changes_after(_entries(cluster, resource, source.name_lower), departure)
-        """What the source has done since."""
+        """The entries on the source that changed the resource's state after the `migrate_to`."""
         arrivals = [each for each in self.there if _is_step(each, "migrate_from", source.name_lower, name)]
         last = arrivals[0] if len(arrivals) == 1 else None
         self.answered = self._answer(last, name)
-        """True or False where that is proven, else None."""
+        """Whether the target has confirmed the outcome of the migration, or None if the histories prove neither."""
         self.arrival = last if last is not None and self._is_its_arrival(last) else None
 
     def _answer(self, arrival: HistoryEntry | None, target: str) -> bool | None:
         departure = self.departure
         if any(_is_step(each, "migrate_from", target, self.source.name_lower) for each in self.since):
-            return True  # it has come back from there
+            return True  # the resource has since migrated back from the target
         words = [each for each in self.there if _tells_state(each)]
-        # A decision that did more on the source after the departure was made when that had ended.
+        # A later transition that acted on the source was computed after the migrate_to had finished.
         later = [each for each in self.since if compare_decisions(each, departure) != 0]
         for word in (each for each in words if not _is_early(each, self.source.name_lower)):
             if word is not arrival and (compare_decisions(word, departure) or 0) > 0:
@@ -85,7 +85,7 @@ class _Journey:
 
     @property
     def is_half_done(self) -> bool:
-        """Whether nothing speaks of more than the departure, so that the arrival may follow."""
+        """Whether only the `migrate_to` has happened, so that the `migrate_from` may still follow."""
         failed = any(
             each.task == "migrate_from" and each.status != _PENDING and not _is_done(each)
             for each in self.there
@@ -95,12 +95,12 @@ class _Journey:
 
     @property
     def target_is_known(self) -> bool:
-        """Whether anything is known of the resource on the target."""
+        """Whether the target has any completed result for the resource."""
         return any(each.rc != _RC_UNKNOWN for each in self.there)
 
 
 def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
-    """Take in a migrate_to that succeeded on its source."""
+    """Update a resource's state from a successful `migrate_to` on the source node."""
     if not _concerns(entry.migrate_source, node) or not entry.migrate_target:
         return
     journey = _Journey(cluster, resource, node, entry)
@@ -133,7 +133,7 @@ def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: His
 
 
 def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
-    """Take in a migrate_to that failed: the resource may be on either node."""
+    """Update a resource's state from a failed `migrate_to`, after which it may be active on either node."""
     if not _concerns(entry.migrate_source, node) or not entry.migrate_target:
         return
     resource.found.orig_role = STARTED
@@ -152,7 +152,7 @@ def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, ent
 
 
 def read_failed_migrate_from(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
-    """Take in a migrate_from that failed: the resource may still be on the source, until something is done there."""
+    """Update a resource's state from a failed `migrate_from`, after which it may still be active on the source."""
     if not _concerns(entry.migrate_target, node) or entry.migrate_source is None:
         return
     resource.found.orig_role = STARTED
@@ -161,16 +161,17 @@ def read_failed_migrate_from(cluster: Cluster, resource: Resource, node: Node, e
     there = _entries(cluster, resource, name)
     if source is None or not _is_up(cluster, source) or all(each.rc == _RC_UNKNOWN for each in there):
         return
-    # The source's own history tells: it has the resource from its last start or arrival to its next stop.
+    # Use the source's own history: the resource is there from its last start or arrival until its next stop.
     last = _last_word(there)
     if _is_step(last, "migrate_to", name, node.name_lower) and last.status != _PENDING:
         add_running(cluster, resource, source, failed=False)
 
 
 def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries: Entries) -> None:
-    """Take in that the last that a node was told of a resource is that it is about to arrive.
+    """Record a possible arrival if a node's history ends with an unresolved migration announcement.
 
-    What the node then did by itself has the same names, and is no answer: the resource may have come after that.
+    A stop or probe that the node ran on its own initiative repeats the announcement's node names. It does not resolve
+    the announcement, because the resource may have arrived afterwards.
     """
     if not any(each.migrate_source for each in entries):
         return
@@ -181,13 +182,14 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
         return
     if _is_early_stop(last) and _is_done(last):
         source = (last.migrate_source or "").lower()
-        # Another stop proves no more while the source may be sending. But without fencing no start waits for that.
+        # Repeating the stop proves nothing while the source may still be migrating. Without fencing, however, a start
+        # does not wait for the source, so the stop is repeated before it.
         may_start = not cluster.options.fencing_enabled and cluster.quorate and resource.settings.target_role != STOPPED
         if may_start or not may_be_sending(cluster, source):
             cluster.possible_arrivals.append((resource, source, node))
         return
     stopped_itself = last.task == "stop" and _is_done(last) and is_unordered(last)
-    # An arrival that failed counts as active, but for one whose failure has expired: that has stopped nothing.
+    # A failed migrate_from counts as active until the failure expires. Expiry does not stop the resource.
     expired = cluster.state.as_run and last.task == "migrate_from" and resource.found.orig_role <= STOPPED
     is_open = _found_nothing(last) or stopped_itself or expired
     if is_open and _concerns(last.migrate_target, node) and last.migrate_source:
@@ -195,7 +197,7 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
 
 
 def may_be_sending(cluster: Cluster, source: str) -> bool:
-    """Say whether a node is lost and can't be fenced now, so that nothing can wait for the end of its migrations."""
+    """Return whether a node is lost and cannot be fenced now, so that its live migrations may still be running."""
     node = cluster.node_by_name.get(source)
     if node is not None and node.is_remote_kind and cluster.state.as_run:
         # `online` is no evidence here: placement sets it as soon as the connection is planned.
@@ -218,16 +220,16 @@ def is_lost(cluster: Cluster, node: Node) -> bool:
 
 
 def _is_up(cluster: Cluster, node: Node) -> bool:
-    """Return whether a node can hold one end of a migration.
+    """Return whether a node counts as up for the purpose of being a migration's source or target.
 
     A remote or guest node is not `online` until its own history has been read, nor while its connection is being
-    restored. Its recorded membership depends on neither.
+    restored. Its recorded membership is used instead, because it depends on neither.
     """
     return node.online or (cluster.state.as_run and node.is_remote_kind and node.may_run_something)
 
 
 def may_have_guest(node: Node, resource: Resource) -> bool:
-    """Say whether a resource that migrates live is on a lost node, or may be since nobody is known to have it."""
+    """Return whether a live-migratable resource is active on a node, or may be because its location is unknown."""
     found = resource.found
     if resource.is_connection or not (resource.settings.allow_migrate or found.pending_task == "migrate_to"):
         return False
@@ -235,17 +237,17 @@ def may_have_guest(node: Node, resource: Resource) -> bool:
 
 
 def settle_possible_arrivals(cluster: Cluster) -> None:
-    """Deal with the nodes whose history says that a resource is stopped, though it may have migrated to them since.
+    """Handle nodes that report a resource as stopped although it may have migrated to them since.
 
-    Where it runs elsewhere it most likely has not: it is probed for, which disturbs nothing. Else it is stopped there
-    before it is started anywhere.
+    If the resource runs elsewhere, it probably did not arrive, so the node is only probed, which causes no downtime.
+    Otherwise the resource is stopped on that node before it starts anywhere.
     """
     for resource, node in cluster.outdated_probes:
         _forget(resource, node)
     for resource, name, target in cluster.possible_arrivals:
         found, source = resource.found, cluster.node_by_name.get(name)
         if target in found.running_on and found.orig_role <= STOPPED:
-            # Each node by itself says "stopped", which would let it be started without a stop.
+            # Both histories show the resource as stopped, which would allow a start without a prior stop.
             found.orig_role = STARTED
             if not _is_made_anew(cluster, resource):
                 _fail_stuck(resource)
@@ -273,18 +275,24 @@ def settle_possible_arrivals(cluster: Cluster) -> None:
 
 
 def _is_made_anew(cluster: Cluster, resource: Resource) -> bool:
-    """A machine's connection does not fail by a move that broke off: that would say that no member reaches it."""
+    """Return whether a resource is a remote connection, which is simply re-established after an aborted migration.
+
+    Marking it as failed would wrongly indicate that the remote node is unreachable.
+    """
     return cluster.state.as_run and resource.is_connection and resource.launcher is None
 
 
 def _waits_for_source(cluster: Cluster, resource: Resource, source: str, target: Node) -> bool:
-    """A probe would take the place of the early stop, which is all that has the target looked at again."""
+    """Return whether to postpone probing a migration target until its lost source is fenced or returns.
+
+    A probe would overwrite the early stop in the history, which is the only trigger for checking the target again.
+    """
     there = _entries(cluster, resource, target.name_lower)
     return bool(there) and _is_early(_last_word(there), source) and may_be_sending(cluster, source)
 
 
 def _note_unproven(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
-    """The source is done with a departure: keep its target in mind, unless that has answered or needs no reminder."""
+    """Record a possible arrival if the source has moved on from a migration that the target never confirmed."""
     target = journey.target
     if journey.answered or target is None or not _is_up(cluster, target) or not journey.target_is_known:
         return
@@ -293,7 +301,10 @@ def _note_unproven(cluster: Cluster, resource: Resource, journey: _Journey) -> N
 
 
 def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
-    """A member that is held back until its reset is over is neither probed nor lost, and may have the resource."""
+    """Unmanage a resource while its migration target is quarantined for a pending reset.
+
+    Such a node may be running the resource, but can be neither probed nor treated as lost.
+    """
     target = journey.target
     if cluster.state.as_run and target is not None and target.pending and not journey.answered and resource.managed:
         resource.managed = False
@@ -309,9 +320,12 @@ def _note_lost_target(cluster: Cluster, resource: Resource, journey: _Journey) -
 
 
 def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: Node) -> None:
-    """A target is gone. Where the resource was sent there only its fencing stops it, and even a restart on the source
-    has to wait for that. For one that is fenced anyway the doubt is enough, and so is an early stop: the source's
-    history may be gone."""
+    """Request the fencing of an offline migration target if the resource may have been sent there.
+
+    Only fencing can stop the resource on that node, and even a restart on the source must wait for it. No proof of a
+    migration is required if the target is being fenced anyway, or after an early stop, because the source's history may
+    be lost.
+    """
     here, there = _entries(cluster, resource, source), _entries(cluster, resource, target.name_lower)
     sent = any(
         _is_step(each, "migrate_to", source, target.name_lower)
@@ -330,7 +344,7 @@ def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: No
 
 
 def _forget(resource: Resource, node: Node) -> None:
-    """Take back that it is known whether a resource is active on a node."""
+    """Mark a resource's state on a node as unknown, so that it is probed again."""
     current: Resource | None = resource
     while current is not None:
         current.found.known_on.pop(node.index, None)
@@ -338,10 +352,10 @@ def _forget(resource: Resource, node: Node) -> None:
 
 
 def _add_target(cluster: Cluster, resource: Resource, target: Node, *, failed: bool) -> None:
-    """Note that the resource may have arrived.
+    """Mark a resource as active on its migration target.
 
-    What the target itself knows may be no more than that nothing ran there, and was passed over then: now it counts
-    for whether the configuration has changed.
+    The target's history may have been skipped because it showed the resource as stopped. It is now included in the
+    check for configuration changes.
     """
     history = cluster.history(resource.id, target.name_lower)
     if (
@@ -358,7 +372,7 @@ def _concerns(name: str | None, node: Node) -> bool:
 
 
 def _dangle(resource: Resource, node: Node) -> None:
-    """The migration is complete, but the source has not been stopped yet."""
+    """Record a completed migration whose source still needs a stop (a dangling migration)."""
     resource.found.orig_role = STOPPED
     resource.found.dangling_sources.append(node)
     resource.found.migration_source = node
@@ -371,26 +385,26 @@ def _fail_stuck(resource: Resource) -> None:
 
 
 def _entries(cluster: Cluster, resource: Resource, node: str) -> Entries:
-    """Return what happened on a node of that name, known or not any more, under the resource's own id.
+    """Return a resource's history entries on the named node, even if that node is no longer configured.
 
-    Anonymous instances, whose history goes by another name, have no departures to be judged.
+    The result is empty for an anonymous clone instance, whose history is stored under another name.
     """
     history = cluster.history(resource.id, node)
     return () if history is None else history.entries
 
 
 def _last_word(entries: Entries) -> HistoryEntry:
-    """Return the newest of a node's entries, of which there is one; that of a recurring operation if all are."""
+    """Return the newest non-recurring entry, or the newest entry if all are recurring. `entries` must not be empty."""
     return sort_entries(tuple(each for each in entries if not each.interval_ms) or tuple(entries))[-1]
 
 
 def _changes_after(entries: Entries, reference: HistoryEntry) -> list[HistoryEntry]:
-    """Return what is newer on a node than one of its entries, and tells another state."""
+    """Return the entries after `reference` on the same node that establish the resource's state."""
     return [each for each in entries if _tells_state(each) and compare_entries(each, reference) > 0]
 
 
 def _tells_state(entry: HistoryEntry) -> bool:
-    """A probe is written in the place of a stop, and then stands for it."""
+    """Return whether an entry is a start, stop, migration step, or negative probe, which may have replaced a stop."""
     return entry.task in _CHANGES or _found_nothing(entry)
 
 
@@ -404,7 +418,10 @@ def _is_announcement_of(entry: HistoryEntry, departure: HistoryEntry) -> bool:
 
 
 def _is_early_stop(entry: HistoryEntry) -> bool:
-    """Pacemaker's stops may keep the names of an earlier journey, but always both."""
+    """Return whether a stop ran before the migration source could be fenced.
+
+    Such a stop names only the source. Pacemaker's stops may keep node names from an earlier migration, but always both.
+    """
     return entry.task == "stop" and bool(entry.migrate_source) and not entry.migrate_target
 
 
@@ -413,7 +430,7 @@ def _is_early_probe(entry: HistoryEntry) -> bool:
 
 
 def _is_early(entry: HistoryEntry, source: str) -> bool:
-    """Whether the resource may have come from that node after this."""
+    """Return whether the resource may still have arrived from `source` after this stop or probe."""
     return _is_early_stop(entry) or (_is_early_probe(entry) and (entry.migrate_source or "").lower() == source)
 
 

@@ -1,4 +1,4 @@
-"""Which nodes are up, and which must be fenced: reads the state of every node.
+"""Determine from the status section which nodes are online and which must be fenced.
 
 Source: Pacemaker Explained, "Node state".
 """
@@ -21,7 +21,7 @@ from pengine.vocabulary import (
 
 
 def read_node_state(cluster: Cluster, status: NodeStatus) -> None:
-    """Take what the status says about one node; states of unknown nodes are ignored."""
+    """Update a node from its `node_state` entry. Entries for unknown nodes are ignored."""
     if status.id is None and status.name is None:
         return
     node = find_node(cluster, status.id, status.name)
@@ -29,7 +29,7 @@ def read_node_state(cluster: Cluster, status: NodeStatus) -> None:
         return
     node.status_attributes = status.attributes
     if node.is_remote_kind:
-        return  # their state follows from their connections, once the history is known
+        return  # a remote node's state is derived later from the history of its connection
     node.attributes.update(evaluate(status.transient, cluster.context))
     for name, value in utilization_of(status.utilization, cluster).items():
         node.utilization.setdefault(name, value)
@@ -50,13 +50,13 @@ def read_node_state(cluster: Cluster, status: NodeStatus) -> None:
 
 
 def shutdown_requested(node: Node) -> bool:
-    """Say whether a node has been told to shut down."""
+    """Return whether a node's shutdown has been requested."""
     value = node.attributes.get("shutdown")
     return value is not None and value != "0"
 
 
 def member_time(cluster: Cluster, attributes: dict[str, str]) -> int:
-    """Return since when a node is a member (seconds), 0 where it is none, -1 where it was never seen."""
+    """Return when a node became a member, in epoch seconds: 0 if it is not a member, -1 if it was never seen."""
     text = attributes.get("in_ccm")
     if text is None:
         return -1
@@ -68,7 +68,7 @@ def member_time(cluster: Cluster, attributes: dict[str, str]) -> int:
 
 
 def online_time(attributes: dict[str, str]) -> int:
-    """Return since when a node's controller is online (seconds), 0 where it is not."""
+    """Return when a node's controller came online, in epoch seconds: 0 if it is offline, 1 if no time is recorded."""
     text = attributes.get("crmd")
     if text is None or text == "offline":
         return 0
@@ -93,7 +93,8 @@ def _online_with_fencing(cluster: Cluster, node: Node, attributes: dict[str, str
     join = attributes.get("join")
     expected = attributes.get("expected")
     if node.shutdown:
-        # Until it is let go its history may lack what is in flight, was cleaned up, or has migrated to it.
+        # Until the shutdown completes, the history may lack operations in flight, resources that were cleaned up, and
+        # incoming migrations. A node that is lost in this period must therefore be fenced.
         if cluster.state.as_run and expected == "member":
             if since == 0:
                 fence_node(cluster, node, "peer is no longer part of the cluster", priority_delay=True)
@@ -149,7 +150,7 @@ def _make_pending(node: Node) -> None:
 
 
 def update_remote_state(cluster: Cluster, node: Node) -> None:
-    """Work out whether a remote or guest node is up, from its connection and its launcher."""
+    """Determine whether a remote or guest node is online, from the state of its connection and its launcher."""
     connection = node.connection
     if connection is None:
         node.online = False
@@ -174,7 +175,7 @@ def update_remote_state(cluster: Cluster, node: Node) -> None:
 
 
 def read_remote_attributes(cluster: Cluster, node: Node) -> None:
-    """Take the transient attributes of a remote or guest node."""
+    """Apply the transient attributes of a remote or guest node."""
     status = next(
         (
             item
@@ -197,5 +198,5 @@ def read_remote_attributes(cluster: Cluster, node: Node) -> None:
     if is_true(node.attributes.get("maintenance")) or (connection is not None and not connection.managed):
         node.maintenance = True
     if is_false(node.attributes.get("resource-discovery-enabled")):
-        # Without fencing this is not heeded for remote nodes.
+        # Without fencing, this attribute is ignored for remote nodes.
         node.discovery = not (node.is_guest or cluster.options.fencing_enabled)

@@ -1,4 +1,4 @@
-"""What one recorded operation says: whether it succeeded, and what follows for the resource.
+"""Interpret the result of a recorded operation and update the resource's state.
 
 Source: Pacemaker Explained, "OCF return codes" and "on-fail".
 """
@@ -43,12 +43,12 @@ from pengine.vocabulary import (
     UNPROMOTED,
 )
 
-# How an operation ended, as the executor says it
+# Execution statuses, reported by the executor
 PENDING, DONE, CANCELLED, TIMED_OUT, NOT_SUPPORTED, ERROR = -1, 0, 1, 2, 3, 4
 ERROR_HARD, ERROR_FATAL, NOT_INSTALLED, NOT_CONNECTED, INVALID = 5, 6, 7, 8, 9
 NO_FENCE_DEVICE, NO_SECRETS = 10, 11
 
-# What the agent said
+# OCF exit codes, returned by the agent
 RC_OK, RC_INVALID, RC_UNIMPLEMENTED, RC_NO_RIGHTS, RC_NOT_INSTALLED, RC_NOT_CONFIGURED = 0, 2, 3, 4, 5, 6
 RC_NOT_RUNNING, RC_PROMOTED, RC_FAILED_PROMOTED, RC_DEGRADED, RC_DEGRADED_PROMOTED = 7, 8, 9, 190, 191
 
@@ -58,14 +58,14 @@ _NEVER_EXPIRED_RESULTS = frozenset({RC_OK, RC_NOT_RUNNING, RC_PROMOTED, RC_DEGRA
 
 
 def is_masked_probe_failure(entry: HistoryEntry) -> bool:
-    """Say whether a probe failed because the software is missing, which means "not running here"."""
+    """Return whether a probe failed in a way that implies "not running", such as missing software."""
     if entry.task != "monitor" or entry.interval_ms:
         return False
     return entry.rc in (RC_NOT_INSTALLED, RC_INVALID) or entry.status == NOT_INSTALLED
 
 
 class OperationReader:
-    """Reads the operations of one resource on one node in order; keeps what they add up to."""
+    """Processes the history entries of one resource on one node in order, and accumulates the resulting state."""
 
     __slots__ = ("cluster", "expected", "history", "last_failure", "node", "rc", "reaction", "resource", "status")
 
@@ -75,14 +75,14 @@ class OperationReader:
         self.node = node
         self.history = history
         self.reaction = IGNORE
-        """The worst consequence of failures that no later success has cleared."""
+        """The most severe on-fail policy among the failures that no later success has cleared."""
         self.last_failure: HistoryEntry | None = None
         self.rc = 0
         self.status = DONE
         self.expected = -1
 
     def read(self, entry: HistoryEntry) -> None:
-        """Take in the next operation."""
+        """Process the next history entry."""
         if entry.task not in _RELEVANT or entry.rc is None or not 0 <= entry.rc <= 255:
             return
         if entry.status is None or not PENDING <= entry.status <= NO_SECRETS or entry.status == CANCELLED:
@@ -106,15 +106,15 @@ class OperationReader:
             self._fail(entry)
 
     def _banned_with(self) -> Resource:
-        """Return what a hard failure bans: all instances of an anonymous clone fail alike."""
+        """Return the resource that a hard failure bans: the whole clone for an anonymous instance, otherwise itself."""
         return self.resource if self.resource.settings.unique else self.resource.top()
 
     def _record(self, entry: HistoryEntry) -> None:
-        if not self.node.online:  # what happened there is over, whatever it was
+        if not self.node.online:  # failures on offline nodes are not reported
             return
         known = (entry.key, self.node.index)
         if known in self.cluster.failed_keys:
-            return  # a failure may stand twice in the history: as the last operation, and as the last failure
+            return  # a failure can appear twice: as the last operation and as the last failure
         self.cluster.failed_keys.add(known)
         failed = FailedOperation(self.resource.id, self.node, entry)
         self.cluster.failed_operations.append(failed)
@@ -122,7 +122,7 @@ class OperationReader:
     def _set_active(self) -> None:
         self.resource.found.orig_role = UNPROMOTED if self.resource.top().settings.promotable else STARTED
 
-    # Age
+    # Expiry
 
     def _is_expired(self, entry: HistoryEntry) -> bool:
         cluster, resource, node = self.cluster, self.resource, self.node
@@ -172,8 +172,9 @@ class OperationReader:
                 order_actions(fencing, action, FIRST_IMPLIES_THEN)
 
     def _is_void_by_age(self, entry: HistoryEntry, masked: bool) -> bool:
-        """Deal with an expired result; True where nothing more is to be learned from it."""
-        if masked and entry.rc != self.expected:  # what the agent said, not what is made of it: it is probed again
+        """Handle an expired result, and return whether it needs no further processing."""
+        # Compare the original exit code, not the remapped one, so that the resource is probed again.
+        if masked and entry.rc != self.expected:
             if self.resource.found.orig_role <= STOPPED:
                 self.resource.found.orig_role = UNKNOWN
             return True
@@ -181,7 +182,7 @@ class OperationReader:
             return False
         if entry.interval_ms == 0:
             if self._is_unresolved_stop(entry):
-                # Time does not stop a resource. Only the block or the fencing expires, and the stop is repeated.
+                # Expiry does not stop the resource. It only lifts the block or the fencing, so repeat the stop.
                 self.reaction = max(self.reaction, RESTART)
                 if self.resource.found.orig_role < STARTED:
                     self._set_active()
@@ -198,7 +199,7 @@ class OperationReader:
         is_last = all(each.call_id <= entry.call_id for each in self.history.entries)
         return is_last and self.status != PENDING and self._on_fail(entry) not in (IGNORE, RESTART_CONTAINER)
 
-    # Meaning
+    # Interpreting exit codes
 
     def _remap(self, entry: HistoryEntry, masked: bool, expired: bool) -> None:
         resource = self.resource
@@ -278,7 +279,7 @@ class OperationReader:
             resource.locate(self.node)
 
     def _succeed(self, entry: HistoryEntry, rc: int, masked: bool) -> None:
-        """Take an operation for one that ended with `rc` and did what it should."""
+        """Update the resource's state for an operation that is treated as successful with exit code `rc`."""
         resource = self.resource
         clears = False
         if rc == RC_NOT_INSTALLED or masked:

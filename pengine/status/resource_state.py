@@ -1,4 +1,4 @@
-"""Where a resource is active, and what its failures mean for it and its node."""
+"""Track the nodes on which a resource is active, and apply its failure policies."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ from pengine.vocabulary import (
 
 
 def current_node(resource: Resource) -> Node | None:
-    """Return the node on which a resource counts as being now."""
+    """Return the node to treat as a resource's current location, or None if it is inactive."""
     nodes = active_nodes(resource)
     if not nodes:
         return None
@@ -52,21 +52,21 @@ def current_node(resource: Resource) -> Node | None:
 
 
 def active_nodes(resource: Resource) -> list[Node]:
-    """Return the nodes on which a resource is active, in the order in which that became known."""
+    """Return the nodes on which a resource is active, in the order in which they were found."""
     return resource.found.running_on
 
 
 def active_counts(resource: Resource) -> tuple[int, int]:
-    """Return on how many nodes a resource is active, and on how many that are up."""
+    """Return the number of nodes on which a resource is active, and how many of them are online and clean."""
     every = len(resource.found.running_on)
     clean = sum(1 for node in resource.found.running_on if node.online and not node.unclean)
     return every, clean
 
 
 def is_multiply_active(resource: Resource) -> bool:
-    """Say whether a primitive is active more often than it may be.
+    """Return whether a primitive is active on more than one node.
 
-    A group that is spread over nodes is not: none of its members need be active twice.
+    The result is False for a group, whose members may be on different nodes without any of them running twice.
     """
     if resource.kind != PRIMITIVE or len(resource.found.running_on) < 2:
         return False
@@ -75,7 +75,7 @@ def is_multiply_active(resource: Resource) -> bool:
 
 
 def add_running(cluster: Cluster, resource: Resource, node: Node, failed: bool) -> None:
-    """Note that a resource is active on a node, and deal with one that is active too often."""
+    """Record that a resource is active on a node, and apply its multiple-active policy if necessary."""
     if node in resource.found.running_on:
         return
     resource.found.running_on.append(node)
@@ -112,7 +112,7 @@ def add_running(cluster: Cluster, resource: Resource, node: Node, failed: bool) 
 
 
 def _add_priority(node: Node, amount: int) -> None:
-    """Let a node, and the hosts of a guest, count for more when one of two sides has to die."""
+    """Increase the priority of a node, and of a guest node's hosts, for priority-fencing-delay."""
     node.priority += amount
     launcher = node.connection.launcher if node.connection is not None else None
     if launcher is not None:
@@ -126,13 +126,13 @@ def _block(resource: Resource) -> None:
 
 
 def apply_history(cluster: Cluster, resource: Resource, node: Node, reaction: int) -> None:
-    """Draw the consequences of all operations of a resource on a node."""
+    """Apply the role and failure policy that result from a resource's complete history on a node."""
     if resource.found.orig_role != UNKNOWN:
         mark_known(resource, node)
     if resource.found.orig_role > STOPPED:
         fence_if_offline(cluster, resource, node)
     failed = reaction != IGNORE
-    if node.unclean:  # what failed there still makes the node count for less, and nothing else follows from it
+    if node.unclean:  # On an unclean node, a failure affects only the node's fencing priority.
         reaction = IGNORE
     if reaction != IGNORE:
         _apply_reaction(cluster, resource, node, reaction)
@@ -162,7 +162,7 @@ def apply_history(cluster: Cluster, resource: Resource, node: Node, reaction: in
 
 
 def mark_known(resource: Resource, node: Node) -> None:
-    """Note that it is known whether a resource (for an anonymous instance: its clone) is active on a node."""
+    """Record that a resource's state on a node is known. For an anonymous instance, this covers its clone too."""
     current: Resource | None = resource
     while current is not None:
         current.found.known_on[node.index] = node
@@ -195,7 +195,7 @@ def fence_if_offline(cluster: Cluster, resource: Resource, node: Node) -> None:
 
 
 def _is_only_unconnected(guest: Node) -> bool:
-    """Whether a guest is well, and its connection has ended with a controller that was restarted."""
+    """Return whether a guest node is healthy and only lacks its connection, as after a controller restart."""
     connection = guest.connection
     assert connection is not None
     assert connection.launcher is not None

@@ -1,7 +1,7 @@
-"""Reads the status section: tickets, node states, and then the history, node by node.
+"""Read the status section: tickets, node states, and then each node's operation history.
 
-A remote or guest node's history counts only once its connection is known to be up, so the history is read
-in passes until nothing more becomes readable.
+A remote or guest node's history is used only once its connection is known to be up. The histories are therefore read in
+passes, until no further node becomes readable.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from pengine.vocabulary import (
 
 
 def read_status(cluster: Cluster) -> None:
-    """Bring the working data to what the status says."""
+    """Update the cluster's nodes and resources from the status section."""
     state = cluster.state
     for ticket in state.tickets:
         cluster.tickets[ticket.id] = (ticket.granted, ticket.standby)
@@ -49,7 +49,7 @@ def read_status(cluster: Cluster) -> None:
 
 
 def _history_pass(cluster: Cluster, everything: bool, also: Node | None = None) -> bool:
-    """Read the history of every node that has become readable; False where there was none."""
+    """Read the history of every node that has become readable. Return whether there was any."""
     progress = False
     for status in cluster.state.node_status:
         if status.id is None or status.name is None:
@@ -72,9 +72,10 @@ def _nesting(node: Node) -> tuple[bool, bool]:
 
 
 def _is_accounted_for(node: Node) -> bool:
-    """Our controller says of a node without a connection whether something may run there, or why it is left alone.
+    """Return whether to read the history of a remote or guest node that has no connection.
 
-    What is active in a failed guest outlasts its connection, and is forgotten when the guest has stopped.
+    The history is valid if the controller has recorded that the node may run resources or is absent. It is always valid
+    for a guest node, whose resources outlive the connection and whose history is erased when it stops.
     """
     return node.is_guest or node.may_run_something or bool(node.status_attributes.get("absent"))
 
@@ -120,11 +121,16 @@ def _finish_remote_nodes(cluster: Cluster) -> None:
 
 
 def _heed_controller(cluster: Cluster, node: Node, connection: Resource) -> None:
-    """A connection fails only where no member reaches the machine, so another attempt elsewhere is not waited for."""
+    """Apply the controller's recorded state of a remote node.
+
+    A failed connection causes immediate fencing, because the controller has already tried to connect from every cluster
+    node.
+    """
     if node.status_attributes.get("absent"):
         node.shutdown = True
     elif connection.found.failed and not (node.is_guest or node.is_known_down) and cluster.options.fencing_enabled:
         node.seen = True
         fence_node(cluster, node, "no member reaches it")
     elif node.may_run_something and not any(holder.online for holder in connection.found.running_on):
-        node.shutdown = False  # what it runs can be moved away only over a connection; it asks again in its join
+        # Its resources can be moved only through a connection. It repeats the shutdown request when it joins.
+        node.shutdown = False
