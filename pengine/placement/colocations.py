@@ -40,7 +40,10 @@ def unpack_colocation(cluster: Cluster, definition: ColocationDefinition) -> Non
         return
     dependent_is_tag, primary_is_tag = is_tag(cluster, dependent_id), is_tag(cluster, primary_id)
     if dependent_is_tag and primary_is_tag:
-        cluster.note(f"constraint {definition.id} is ignored: it names two tags", definition.id)
+        cluster.note(
+            f"constraint {definition.id} is ignored: only one side of a colocation may be a tag or template",
+            definition.id,
+        )
         return
     if dependent_is_tag or primary_is_tag:
         sets = (

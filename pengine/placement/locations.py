@@ -101,7 +101,11 @@ def _add(
     submatches: tuple[str, ...],
 ) -> None:
     if definition.discovery is not None and definition.discovery.lower() not in _DISCOVERY:
-        cluster.note(f"constraint {definition.id}: '{definition.discovery}' is not a way of discovery", definition.id)
+        cluster.note(
+            f"constraint {definition.id}: resource-discovery must be always, never or exclusive, not "
+            f"'{definition.discovery}'",
+            definition.id,
+        )
     mode = _DISCOVERY.get((definition.discovery or "always").lower(), PROBE_ALWAYS)
     rule = definition.rule
     if rule is not None:

@@ -121,7 +121,7 @@ def clear_failcount(cluster: Cluster, resource: Resource, node: Node, reason: st
     action = request(cluster, resource, operation_key(resource.id, "clear_failcount"), "clear_failcount", node, False)
     action.meta["op_no_wait"] = "true"
     cluster.clear_failcounts.add((resource.id, node.index))
-    cluster.announce(f"failures of {resource.id} on {node.name} are forgotten: {reason}")
+    cluster.announce(f"failures of {resource.id} on {node.name} will be cleared: {reason}")
     return action
 
 

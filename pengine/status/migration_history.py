@@ -309,7 +309,7 @@ def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Journe
     if cluster.state.as_run and target is not None and target.pending and not journey.answered and resource.managed:
         resource.managed = False
         cluster.note(
-            f"{resource.id} is left alone until {target.name} takes part: it may have migrated there",
+            f"{resource.id} is unmanaged until {target.name} rejoins the cluster, because it may have migrated there",
             topic=state_topic(resource.id),
         )
 

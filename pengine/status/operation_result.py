@@ -144,11 +144,11 @@ class OperationReader:
                 left = failcount(cluster, resource, node, effective=True, entry=entry)
                 expired = expired and left.count == 0
                 if expired:
-                    reason = "it expired"
+                    reason = "failure-timeout has expired"
                 elif left.last > 0:
                     cluster.context.note_recheck(left.last + timeout_s + 1)
             elif expired and is_last_failure and resource.settings.reconnect_interval_ms:
-                reason = "reconnect interval is set"
+                reason = "reconnect_interval has elapsed"
         unexplained = reason is None and not expired and is_last_failure
         if (
             unexplained

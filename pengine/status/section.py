@@ -130,7 +130,7 @@ def _heed_controller(cluster: Cluster, node: Node, connection: Resource) -> None
         node.shutdown = True
     elif connection.found.failed and not (node.is_guest or node.is_known_down) and cluster.options.fencing_enabled:
         node.seen = True
-        fence_node(cluster, node, "no member reaches it")
+        fence_node(cluster, node, "no cluster node can reach it")
     elif node.may_run_something and not any(holder.online for holder in connection.found.running_on):
         # Its resources can be moved only through a connection. It repeats the shutdown request when it joins.
         node.shutdown = False
