@@ -1,4 +1,4 @@
-"""The orderings that bundles have by their nature, and their probes."""
+"""The implicit orderings within a bundle, including those of its probes."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ _PROMOTABLE_PHASES = (
 
 
 def order_bundle_phases(cluster: Cluster, bundle: Resource) -> None:
-    """Ask that what goes down in a promotable bundle is down before anything goes up."""
+    """Order the phases of a promotable clone or bundle: demote, stop, start, promote."""
     for first, then in _PROMOTABLE_PHASES:
         order_tasks(cluster, bundle, first, bundle, then, ORDERED)
 
 
 def order_container(cluster: Cluster, bundle: Resource, replica: BundleReplica) -> None:
-    """Ask for the orderings between a bundle and one of its containers."""
+    """Order a container's start and stop within those of its bundle."""
     container = replica.container
     order_tasks(cluster, bundle, "start", container, "start", UNRUNNABLE_FIRST_BLOCKS | THEN_IMPLIES_FIRST_GRAPHED)
     if replica.child is not None:
@@ -44,7 +44,7 @@ def order_container(cluster: Cluster, bundle: Resource, replica: BundleReplica) 
 
 
 def order_address(cluster: Cluster, replica: BundleReplica) -> None:
-    """Ask that a container has its address while it runs."""
+    """Order a replica's IP address to start before its container and to stop after it."""
     container = replica.container
     if replica.ip is not None:
         order_tasks(cluster, replica.ip, "start", container, "start", UNRUNNABLE_FIRST_BLOCKS | GUEST_ALLOWED)
@@ -52,7 +52,7 @@ def order_address(cluster: Cluster, replica: BundleReplica) -> None:
 
 
 def order_bundled_clone(cluster: Cluster, bundle: Resource, clone: Resource) -> None:
-    """Ask for the orderings between a bundle and the clone of what runs inside."""
+    """Order the actions of the bundled clone within those of its bundle."""
     tasks = [("start", "running"), ("stop", "stopped")]
     if clone.settings.promotable:
         tasks += [("promote", "promoted"), ("demote", "demoted")]
@@ -62,7 +62,7 @@ def order_bundled_clone(cluster: Cluster, bundle: Resource, clone: Resource) -> 
 
 
 def order_replica_probes(cluster: Cluster, bundle: Resource, replica: BundleReplica, node: Node) -> None:
-    """Order what follows from the probes of a replica's container and connection on a node."""
+    """Order a container's probe before the starts of other replicas, and its start before its connection's probe."""
     container = replica.container
     key = operation_key(container.id, "monitor")
     if bundle.settings.clone_node_max == 1 and find_actions_exact(container, key, node):

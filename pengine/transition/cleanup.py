@@ -1,4 +1,4 @@
-"""Removes what a node knows of a resource: before another agent takes its name, or when it is gone."""
+"""Delete a resource's operation history on a node, after the resource was removed or its agent has changed."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pengine.vocabulary import (
 
 
 def schedule_cleanup(cluster: Cluster, resource: Resource, node: Node, optional: bool) -> None:
-    """Ask that the history of a resource on a node be deleted, between its stop and its next start."""
+    """Schedule the deletion of a resource's history on a node, between its stop and its next start."""
     if resource.found.failed or node.unclean or not node.online:
         return
     request(cluster, resource, operation_key(resource.id, "delete"), "delete", node, optional)

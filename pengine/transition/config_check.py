@@ -1,4 +1,4 @@
-"""Notices what has changed in the configuration since an operation ran: parameters, agents, monitors.
+"""Schedule restarts, reloads and cancellations for resources whose parameters, agent or monitors have changed.
 
 Source: Pacemaker Explained, "Reloading an agent after a definition change".
 """
@@ -40,10 +40,10 @@ _CHECKED_ONCE = frozenset({"monitor", "start", "promote", "migrate_from"})
 
 
 def check_configuration_changes(cluster: Cluster, *, floating: bool = False) -> None:
-    """Compare the history of every usable node with the configuration.
+    """Compare the operation history of every usable node with the configuration, and act on the differences.
 
-    Connections whose address is that of their container's host can be compared only once the containers have
-    their places: with `floating` only those are, without it all others.
+    Bundle connections that use their host's address can be compared only after the containers are assigned. If
+    `floating` is true, only those connections are checked. Otherwise all other resources are checked.
     """
     by_name = {history.id: _Namesakes() for _, history, _ in cluster.histories}
     if by_name:
@@ -72,7 +72,7 @@ _NOBODY: list[Resource] = []
 
 
 class _Namesakes:
-    """The primitives that the history knows by one name: one, or the instances of an anonymous clone."""
+    """The primitives that share a name in the history: a single resource, or the instances of an anonymous clone."""
 
     __slots__ = ("_by_node", "_uniform", "all")
 
@@ -82,7 +82,7 @@ class _Namesakes:
         self._uniform = True
 
     def add(self, resource: Resource) -> None:
-        """Add one."""
+        """Add a primitive and index it by the nodes on which it is active."""
         if resource.removed or (self.all and resource.definition is not self.all[0].definition):
             self._uniform = False
         self.all.append(resource)
@@ -90,14 +90,14 @@ class _Namesakes:
             self._by_node.setdefault(node.index, []).append(resource)
 
     def concerned(self, history: ResourceHistory, node: Node) -> list[Resource]:
-        """Return those for which the history on a node can mean anything."""
+        """Return the primitives that must be checked against a node's history."""
         if self._uniform and is_same_agent(self.all[0], history):
             return self._by_node.get(node.index, _NOBODY)
         return self.all
 
 
 def _index(resource: Resource, by_name: dict[str, _Namesakes]) -> None:
-    """Add a resource, and all below it, to those that are known by the same name."""
+    """Add a resource's primitives to the index by history name."""
     if resource.kind == PRIMITIVE:
         if resource.id in by_name:
             by_name[resource.id].add(resource)
@@ -112,7 +112,7 @@ def _check_history(
 ) -> None:
     for resource in resources:
         if resource.removed:
-            # A bundle's instance can share its name with a leftover elsewhere, and keeps its own history.
+            # A bundle's instance may share its name with a removed resource elsewhere, and must keep its history.
             is_in_use = cluster.state.as_run and any(
                 not other.removed and node.index in other.found.known_on for other in resources
             )
@@ -129,7 +129,7 @@ def _check_history(
 
 
 def _check_last_failures(cluster: Cluster, node: Node, history: ResourceHistory, resources: list[Resource]) -> None:
-    """Forget a failure under other parameters, which could not be compared when the history was read."""
+    """Clear the fail counts of bundle connections whose parameters have changed since they failed."""
     for resource in resources:
         for entry in history.entries:
             if not entry.id.endswith("_last_failure_0") or entry.task not in ("start", "monitor"):
@@ -155,7 +155,7 @@ def _check_entries(cluster: Cluster, resource: Resource, node: Node, entries: li
         if entry.interval_ms and (resource.maintenance or node.maintenance):
             _cancel(cluster, resource, node, entry, "maintenance mode")
             continue
-        # A restart may be interrupted after its demote, whose result then says with what the resource still runs.
+        # A restart can be interrupted after the demote. That entry then records the parameters still in use.
         is_checked = entry.task in _CHECKED_ONCE or (entry.task == "demote" and cluster.state.as_run)
         if not entry.interval_ms and not is_checked:
             continue
@@ -175,7 +175,7 @@ def _cancel(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntr
 
 
 def _check_entry(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> bool:
-    """Act on a difference between one recorded operation and the configuration; True if there is one."""
+    """Schedule the actions needed if a recorded operation differs from the configuration. Return whether it does."""
     if entry.interval_ms and find_operation(resource, entry.task, entry.interval_ms, False) is None:
         if cluster.options.cancel_removed_actions:
             _cancel(cluster, resource, node, entry, "removed from configuration")
@@ -234,7 +234,7 @@ def _reload(cluster: Cluster, resource: Resource, node: Node) -> None:
 
 
 def schedule_removed_cleanups(cluster: Cluster) -> None:
-    """Forget the failures of resources that are no longer configured, before they are stopped."""
+    """Clear the fail counts of removed resources before they are stopped."""
     for resource in list(cluster.resources):
         if not resource.removed or resource.kind != PRIMITIVE:
             continue

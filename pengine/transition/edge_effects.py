@@ -1,6 +1,6 @@
-"""What one edge does to the two actions that it joins.
+"""Update the flags of two actions according to the ordering edge between them.
 
-See docs/design/scheduler.md, "Orderings".
+See docs/design/scheduler.md.
 """
 
 from __future__ import annotations
@@ -55,15 +55,15 @@ _LOST = {OPTIONAL: "required", RUNNABLE: "unrunnable", MIGRATABLE: "unmigrateabl
 
 
 class Updater:
-    """Evaluates an action's orderings again after something about it has changed."""
+    """The interface for re-evaluating an action's orderings after its flags have changed."""
 
     def update(self, action: Action) -> None:
-        """Evaluate what comes before the action."""
+        """Re-evaluate the orderings that lead to an action."""
         raise NotImplementedError
 
 
 def clear_because(action: Action, flag: int, cause: Action) -> None:
-    """Take a flag from an action, and remember why where the cause is another resource."""
+    """Clear a flag on an action, and record the other action that caused it."""
     if not action.flags & flag:
         return
     action.clear(flag)
@@ -86,7 +86,7 @@ def apply_edge(
     then_flags: int,
     edge: Edge,
 ) -> int:
-    """Apply all marks of an edge; return what changed (CHANGED_FIRST, CHANGED_THEN)."""
+    """Apply all ordering flags of an edge. Return a bit mask of CHANGED_FIRST and CHANGED_THEN."""
     changed = 0
     node = then.node
     if edge.marks & FIRST_IMPLIES_SAME_NODE_THEN:
@@ -148,11 +148,11 @@ _RARER_FILTERS = (
     (ORDERED, RUNNABLE),
     (ASYMMETRIC, RUNNABLE),
 )
-"""Which flags of the first action each of these is about."""
+"""The less common ordering flags, each with the action flags that it propagates."""
 
 
 def _changes_nothing(mark: int, flags: int) -> bool:
-    """Say whether a mark leaves the later action, and all its parts, as they are; `flags` are those of the first."""
+    """Return whether an ordering flag has no effect on the later action, given the first action's `flags`."""
     if mark == ORDERED:
         return True
     if mark == UNRUNNABLE_FIRST_BLOCKS:
@@ -200,7 +200,7 @@ def _apply_mark(
     filters: int,
     mark: int,
 ) -> int:
-    """Apply one mark as the kind of resource that it concerns demands."""
+    """Apply one ordering flag, propagating it to the members of a group or the instances of a clone."""
     if _changes_nothing(mark, flags):
         if owner.kind <= GROUP or then.resource is None:
             return 0
@@ -262,7 +262,7 @@ def _apply_interleaved(
     filters: int,
     mark: int,
 ) -> int:
-    """Order instance with instance on the same node instead of clone with clone."""
+    """Apply an ordering between interleaved clones to each pair of instances on the same node."""
     assert first.resource is not None
     assert then.resource is not None
     changed = 0
@@ -289,13 +289,13 @@ def _apply_interleaved(
 
 
 def _instance_action(instance: Resource, task: str, node: Node | None, inside: bool) -> Action | None:
-    """Return an instance's action; of a bundle's container perhaps that of what runs inside."""
+    """Return an instance's action for a task. With `inside`, use the primitive within a bundle container."""
     chosen = instance.role_object() if inside else instance
     return newest_action(chosen, task, node if chosen is instance else None)
 
 
 def _unassign(cluster: Cluster, instance: Resource) -> int:
-    """An instance without the partner that it must have gets no node after all."""
+    """Unassign an instance that has no matching instance in the interleaved clone that it depends on."""
     before = _has_node(instance)
     record(cluster, instance, None, forced=True, stop_if_fail=True)
     return CHANGED_THEN if before else 0
@@ -306,7 +306,7 @@ def _has_node(resource: Resource) -> bool:
 
 
 def _apply_plain(updater: Updater, first: Action, then: Action, flags: int, filters: int, mark: int) -> int:
-    """Apply one mark to the two actions themselves; `flags` are the first one's effective flags."""
+    """Apply one ordering flag to the two actions only. `flags` are the effective flags of `first`."""
     first_before, then_before = first.flags, then.flags
     if mark == ASYMMETRIC:
         _apply_asymmetric(first, then)
@@ -344,10 +344,10 @@ def _apply_plain(updater: Updater, first: Action, then: Action, flags: int, filt
 
 
 def _follow_then(first: Action, then: Action, flags: int) -> None:
-    """Pass on what a required later action means for an earlier one.
+    """Propagate the effect of a required action back to the action before it.
 
-    An optional first action stays so unless its parts demand it: when the later one is done because its
-    resource goes away, the earlier one's start becomes impossible, and that makes its stop required.
+    An optional first action stays optional unless its members' actions are required. If the later action is required
+    because its resource stops, the first resource's start becomes unrunnable, and that makes its stop required.
     """
     if then.flags & OPTIONAL:
         return
@@ -385,7 +385,7 @@ def _apply_asymmetric(first: Action, then: Action) -> None:
 
 
 def _apply_restart(first: Action, then: Action, filters: int) -> None:
-    """Stop and start belong together: a start that is needed, or impossible, brings the stop with it."""
+    """Make a stop required if the start that follows it is required or unrunnable."""
     applies = bool(filters & OPTIONAL) and not then.flags & OPTIONAL
     if (
         filters & RUNNABLE

@@ -1,6 +1,6 @@
-"""What an action of a group or clone amounts to, given the actions of what is below it.
+"""Derive the flags of a group, clone or bundle action from the actions of its members.
 
-See docs/design/scheduler.md, "Orderings".
+See docs/design/scheduler.md.
 """
 
 from __future__ import annotations
@@ -24,15 +24,16 @@ BEGUN_BY = {
     "demoted": "demote",
     "notified": "notify",
 }
-"""By the task that reports completion: the task that it completes."""
+"""The task that each completion pseudo-action belongs to, such as `start` for `running`."""
 
 COMPLETED_BY = {begun: done for done, begun in BEGUN_BY.items()}
 
 
 def flags_of(action: Action, node: Node | None) -> int:
-    """Return an action's flags; for collective resources judged by their parts (on a node, if named).
+    """Return an action's effective flags, optionally for one node.
 
-    What the parts lost the action itself loses with it. The judgement is kept until one of the parts changes.
+    For a group, clone or bundle, they are derived from the members' actions and cached until a member changes. As a
+    side effect, the action itself can become required or unrunnable.
     """
     resource = action.resource
     if resource is None or resource.kind == PRIMITIVE:
@@ -45,16 +46,16 @@ def flags_of(action: Action, node: Node | None) -> int:
     if flags < 0:
         flags = _group_flags(action, node) if resource.kind == GROUP else _clone_flags(action, resource, node)
         judged[index] = flags
-    # What was judged before still holds: only actions of collective resources have changed by judging.
+    # Earlier cache entries remain valid, because deriving flags changes only the actions of collective resources.
     action.judged = judged
     action.judged_at = resource.work.changes.count
     return flags
 
 
 def flags_for_ordering(action: Action, node: Node | None) -> int:
-    """Return the flags that count in an ordering with something on `node`.
+    """Return an action's effective flags for an ordering with an action on `node`.
 
-    For a clone, being runnable anywhere is enough.
+    A clone's action counts as runnable if it is runnable on any node.
     """
     flags = flags_of(action, None)
     if node is None or action.resource is None or action.resource.kind != CLONE:
@@ -83,9 +84,9 @@ def _group_flags(action: Action, node: Node | None) -> int:
 
 
 def original_task(action: Action) -> str:
-    """Return the task of instances that an action of their clone stands for.
+    """Return the instance task that corresponds to a clone's action, such as `start` for `running`.
 
-    Instances that are groups have actions for the completion of a task themselves.
+    Instances that are groups have their own completion actions, so their task is not translated.
     """
     if action.original_task is None:
         action.original_task = _original_task(action)
@@ -107,7 +108,10 @@ _INSIDE = frozenset({"promote", "promoted", "demote", "demoted", "notify", "noti
 
 
 def _judged_by(resource: Resource, task: str) -> list[Resource]:
-    """Return whose actions make up those of a clone or bundle: what only runs inside is judged there."""
+    """Return the instances whose actions determine a clone's or bundle's flags for a task.
+
+    For promotion, demotion and notification in a bundle, these are the primitives inside the containers.
+    """
     if resource.bundled is not None and task in _INSIDE:
         return resource.bundled.children
     return resource.instances()
@@ -127,7 +131,7 @@ def _clone_flags(action: Action, resource: Resource, node: Node | None) -> int:
         any_runnable = BEGUN_BY.get(task, task) in resource.work.resting_tasks
     else:
         chosen = parts.by_node.get(node.index, _NOTHING)
-        # A group with nothing to do on the node is in nobody's way: it may go down there.
+        # A group that has no action on the node does not block a stop or demotion there.
         any_runnable = parts.groups > len(chosen) and BEGUN_BY.get(task, task) in ("stop", "demote")
     for inner in chosen:
         inner_flags = flags_of(inner, node)
@@ -148,7 +152,7 @@ _NOTHING: list[Action] = []
 
 
 def _parts(resource: Resource, about: str, task: str) -> InstanceActions:
-    """Find the actions of `task` of what a clone or bundle consists of; `about` is the task of its own action."""
+    """Index the instances' actions for `task`. `about` is the task of the clone's or bundle's own action."""
     parts = InstanceActions()
     begun = BEGUN_BY.get(task, task)
     for instance in _judged_by(resource, about):

@@ -1,9 +1,9 @@
-"""Fencing and shutdown of nodes, and what each resource's actions have to do with them.
+"""Schedule the fencing and shutdown of nodes, and order resource actions relative to them.
 
-Here lies the safety of the whole: what needs fencing starts only after every lost node has been fenced,
-and a stop on a lost node is never asked of that node but follows from its fencing.
+Data safety depends on two rules here. A resource that requires fencing starts only after every lost node has been
+fenced. A stop on a lost node is never sent to that node, but is implied by its fencing.
 
-Source: Pacemaker Explained, "Fencing". See docs/design/scheduler.md, "Safety".
+Source: Pacemaker Explained, "Fencing". See also docs/design/scheduler.md.
 """
 
 from __future__ import annotations
@@ -44,8 +44,8 @@ from pengine.vocabulary import (
 
 
 def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
-    """Fence what must be fenced, and let the nodes go that asked to."""
-    # What is left out of a run is at rest, and therefore managed.
+    """Create the fencing actions for unclean nodes, and the shutdown actions for nodes that requested one."""
+    # An incremental run skips only managed resources.
     have_managed = bool(cluster.left_out) or any(_has_managed(resource) for resource in cluster.resources)
     dc_down: Action | None = None
     fencings: list[Action] = []
@@ -94,9 +94,10 @@ def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
 
 
 def _lacks_only_a_member(cluster: Cluster, node: Node) -> bool:
-    """Return whether a remote node's connection has not failed, but no member is available for it.
+    """Return whether a remote node's connection has not failed, but no cluster node is available to run it.
 
-    Such a node is fenced after the members that are still online. If their fencing fails, they can still reach it.
+    Such a node is fenced after the unclean cluster nodes that are still online. If their fencing fails, they can still
+    connect to it.
     """
     connection = node.connection
     if not cluster.state.as_run or connection is None:
@@ -126,7 +127,11 @@ def _shutdown_action(cluster: Cluster, node: Node) -> Action:
 
 
 def _order_after_probes(cluster: Cluster, shutdown: Action) -> None:
-    """A goodbye says that nothing runs on the node but what it names, so it has to know what runs there."""
+    """Order a node's shutdown after its probes.
+
+    The leave announcement asserts that no resources run on the node except those that it lists, so their state must be
+    known.
+    """
     for action in cluster.actions:
         resource = action.resource
         if (
@@ -157,7 +162,7 @@ def _order_resource(cluster: Cluster, resource: Resource, fencing: Action) -> No
 def _order_starts(cluster: Cluster, resource: Resource, fencing: Action) -> None:
     target = fencing.node
     assert target is not None
-    # Else a guest that can't be stopped would stop the connections to all other machines.
+    # Otherwise a guest node that cannot be stopped would block the connections to all other remote nodes.
     is_never_there = cluster.state.as_run and _is_never_in(cluster, resource, target)
     for action in reversed(resource.work.actions):
         if action.needs == NEEDS_FENCING:
@@ -188,7 +193,7 @@ def _order_stops(cluster: Cluster, resource: Resource, fencing: Action) -> None:
     implied = resource.needs_fencing or target.is_guest
     top = resource.top()
     for stop in find_actions(resource, operation_key(resource.id, "stop"), target):
-        # The fencing is what stops it: there is nobody left to ask.
+        # The node cannot run the stop, so its fencing implies the stop.
         stop.set(PSEUDO | RUNNABLE)
         if implied:
             if not _is_bundled(resource):
@@ -207,12 +212,14 @@ def _order_stops(cluster: Cluster, resource: Resource, fencing: Action) -> None:
 
 
 def _order_looks_for_migrant(cluster: Cluster, resource: Resource, fencing: Action) -> None:
-    """Until it is fenced, a lost node may go on sending a resource: what is found or stopped elsewhere before that
-    says nothing."""
+    """Order a migratable resource's stops and probes on other nodes after the fencing of a lost node.
+
+    Until it is fenced, that node may still complete a live migration, so earlier results would prove nothing.
+    """
     assert fencing.node is not None
     if _is_never_in(cluster, resource, fencing.node):
-        return  # the fencing of a guest waits for the probes of what it runs in
-    # The target's history may be all that tells of it, where that of the source was cleaned up.
+        return  # avoid a loop: the fencing of a guest node waits for the probes of its launcher
+    # If the source's history was cleaned up, only the target's history shows the migration.
     sources = (cluster.node_by_name.get(source) for each, source, _ in cluster.possible_arrivals if each is resource)
     if resource.is_connection or not (may_have_guest(fencing.node, resource) or fencing.node in sources):
         return
@@ -227,11 +234,11 @@ def _is_bundled(resource: Resource) -> bool:
     return parent is not None
 
 
-# Fencing of guest nodes: nothing is done to them directly, the recovery of their launcher is it.
+# Guest nodes are fenced by stopping or recovering their launcher, not by a fence device.
 
 
 def fence_guest(cluster: Cluster, node: Node) -> Action:
-    """Ask for the pseudo fencing of a guest, after whatever really stops it."""
+    """Create the pseudo-action that fences a guest node, ordered after the actions that really stop the guest."""
     connection = node.connection
     assert connection is not None
     launcher = connection.launcher
@@ -243,7 +250,7 @@ def fence_guest(cluster: Cluster, node: Node) -> Action:
     fencing.set(PSEUDO | RUNNABLE)
     fencing.clear(OPTIONAL)
     marks = UNRUNNABLE_FIRST_BLOCKS | FIRST_IMPLIES_THEN
-    # Pacemaker waits for one stop. A guest that is active on two nodes, as amid a migration, may live on the other.
+    # Pacemaker waits for only one stop. During a migration, however, the guest may survive on a second node.
     for each in tuple(launcher.work.actions_by_task.get("stop", ())):
         if each.flags & PSEUDO and each.node is not None:
             order_actions(fence_action(cluster, each.node, None, False, None), fencing, marks)
@@ -259,9 +266,9 @@ def fence_guest(cluster: Cluster, node: Node) -> Action:
 
 
 def _order_after_looks(launcher: Resource, fencing: Action) -> None:
-    """After a refresh the launcher is active nowhere only until it is probed."""
+    """Order a guest's fencing after its launcher's probes. After a refresh, the launcher only appears to be stopped."""
     for probe in launcher.work.actions_by_key.get(operation_key(launcher.id, "monitor"), ()):
-        # A probe that waits for a connection may wait for this fencing too.
+        # Skip a probe that waits for a connection, because it may in turn wait for this fencing.
         connection = probe.node.connection if probe.node is not None else None
         if connection is None or connection.placement.assigned in connection.found.running_on:
             order_actions(probe, fencing, ORDERED)

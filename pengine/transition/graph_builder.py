@@ -1,4 +1,4 @@
-"""Makes the transition graph: which actions are really carried out, and what each of them waits for."""
+"""Build the transition graph by selecting the actions to execute and the inputs that each must wait for."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ _GRAPHED = FIRST_IMPLIES_THEN_GRAPHED | THEN_IMPLIES_FIRST_GRAPHED
 
 
 def build_graph(cluster: Cluster) -> Graph:
-    """Return the graph of everything that must be done."""
+    """Return the transition graph for a scheduled cluster."""
     builder = _Builder(cluster)
     for resource in cluster.resources:
         builder.add_resource(resource)
@@ -68,7 +68,7 @@ def build_graph(cluster: Cluster) -> Graph:
 
 
 def _tell_maintenance(cluster: Cluster) -> None:
-    """Let the controller record which remote and guest nodes have gone into, or come out of, maintenance."""
+    """Add the pseudo-action that makes the controller record maintenance changes of remote and guest nodes."""
     if maintenance_changes(cluster):
         action = global_pseudo_action(cluster, MAINTENANCE_TASK)
         action.set(ALWAYS_IN_GRAPH)
@@ -81,7 +81,7 @@ class _Builder:
         self._awaited: dict[int, Action] = {}
 
     def add_resource(self, resource: Resource) -> None:
-        """Add the actions of a resource and of all below it (of clones: first those below)."""
+        """Add the actions of a resource and its descendants. A clone's instances come before the clone."""
         if resource.work.resting:
             return
         if resource.kind == BUNDLE:
@@ -89,7 +89,7 @@ class _Builder:
             return
         if resource.kind == CLONE:
             for action in resource.work.actions:
-                flags_of(action, None)  # takes in what became of the instances since it was evaluated
+                flags_of(action, None)  # refresh the flags from the instances, which may have changed
             if resource.settings.notify:
                 create_notifications(self._cluster, resource)
             for child in resource.children:
@@ -101,7 +101,7 @@ class _Builder:
                 self.add_resource(child)
 
     def _add_bundle(self, bundle: Resource) -> None:
-        """Add what belongs to a bundle; its own actions come with those that belong to no resource."""
+        """Add the actions of a bundle's children. The bundle's own actions are added with the remaining ones."""
         if bundle.bundled is not None:
             self.add_resource(bundle.bundled)
         for replica in bundle.replicas:
@@ -110,7 +110,7 @@ class _Builder:
                     self.add_resource(part)
 
     def add(self, action: Action) -> None:
-        """Add one action with its inputs, if it is to be carried out."""
+        """Add an action and its inputs to the graph, if the action is to be executed."""
         if not action.deduplicated:
             merge_duplicate_edges(action)
         if action.flags & IN_GRAPH or not belongs_in_graph(self._cluster, action):
@@ -128,7 +128,7 @@ class _Builder:
         self.synapses.append(Synapse(len(self.synapses), max(priority, 0), (described,), tuple(inputs)))
 
     def outside(self) -> tuple[DescribedAction, ...]:
-        """Return what is waited for and is not in the graph."""
+        """Return the actions that are inputs of a synapse but are not in the graph themselves."""
         missing = (action for action in self._awaited.values() if not action.flags & IN_GRAPH)
         return tuple(describe_action(self._cluster, action) for action in missing)
 
@@ -138,7 +138,7 @@ def _edge_id(edge: Edge) -> int:
 
 
 def merge_duplicate_edges(action: Action) -> None:
-    """Unite several edges from the same action into one."""
+    """Merge an action's incoming edges that come from the same action."""
     merged: dict[int, Edge] = {}
     for edge in sorted(action.before, key=_edge_id):
         earlier = merged.get(edge.action.id)
@@ -151,7 +151,7 @@ def merge_duplicate_edges(action: Action) -> None:
 
 
 def belongs_in_graph(cluster: Cluster, action: Action) -> bool:
-    """Say whether an action is to be carried out."""
+    """Return whether an action is to be executed in this transition."""
     if not action.flags & RUNNABLE:
         return False
     if action.flags & OPTIONAL and not action.flags & ALWAYS_IN_GRAPH:
@@ -172,7 +172,7 @@ def belongs_in_graph(cluster: Cluster, action: Action) -> bool:
 
 
 def is_input(cluster: Cluster, action: Action, edge: Edge) -> bool:
-    """Say whether an action really has to wait for the action on the other side of an edge."""
+    """Return whether an action must wait for the action at the other end of an incoming edge."""
     first = edge.action
     marks = edge.marks
     if marks == 0:
@@ -216,7 +216,7 @@ def _apart(first: Action, then: Action) -> bool:
 
 
 def _same_node_or_target(action: Action, first: Action) -> bool:
-    """Whether the place where room is made is the one where it is needed."""
+    """Return whether `first` frees capacity on the node where `action` needs it."""
     if action.resource is not None and action.task == "migrate_to":
         return first.node is action.resource.placement.assigned
     return first.node is action.node and not first.flags & OPTIONAL

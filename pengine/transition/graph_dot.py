@@ -1,4 +1,4 @@
-"""Writes the actions of a run and their orderings for Graphviz."""
+"""Render the scheduled actions and their orderings as a Graphviz graph."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from pengine.vocabulary import (
 
 
 def graph_to_dot(cluster: Cluster, all_actions: bool, *, numbers: bool = False) -> str:
-    """Return the graph in the DOT language.
+    """Return the action graph in the DOT language.
 
-    With `all_actions` also what is not needed is in it; with `numbers` the number of each action is in its name.
+    `all_actions` includes optional actions, and `numbers` appends each action's id to its label.
     """
     lines = [' digraph "g" {']
     shown: set[int] = set()

@@ -6,7 +6,7 @@ from pengine.graph import Action, Graph, Synapse
 
 
 def graph_to_xml(graph: Graph) -> str:
-    """Return the document's text, laid out as Pacemaker does."""
+    """Return a transition graph as XML text in Pacemaker's layout."""
     lines = [_header(graph)]
     by_id = {action.id: action for synapse in graph.synapses for action in synapse.actions}
     by_id.update((action.id, action) for action in graph.outside)
@@ -105,7 +105,7 @@ def _write_action(action: Action, lines: list[str]) -> None:
 
 
 def escape(value: str) -> str:
-    """Return `value` as it may stand in an attribute."""
+    """Escape a string for use as an XML attribute value."""
     if not any(character in value for character in '&<>"\n\r\t'):
         return value
     for plain, entity in (

@@ -1,4 +1,4 @@
-"""The orderings that resources have by their nature: stop before start, member after member, and so on."""
+"""The implicit orderings of resources, such as stop before start and the order of group members."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ from pengine.vocabulary import (
 
 
 def add_internal_orderings(cluster: Cluster) -> None:
-    """Ask for the orderings that resources have by their nature, but for those at rest."""
+    """Add the implicit orderings of all resources that may need actions."""
     for resource in list(cluster.resources):
         if resource.work.shrinking:
             _add_for_shrinking(cluster, resource)
@@ -57,9 +57,9 @@ def add_internal_orderings(cluster: Cluster) -> None:
 
 
 def insert_internal_orderings(cluster: Cluster, position: int) -> None:
-    """Do so afterwards, as if it had been done when there were so many requests.
+    """Add the implicit orderings at an earlier position in the list of ordering requests.
 
-    Which of several orderings comes first is visible in the order of the actions.
+    The position matters, because the sequence of the requests affects the order of the actions.
     """
     requests = cluster.ordering_requests
     cluster.ordering_requests = requests[:position]
@@ -68,7 +68,7 @@ def insert_internal_orderings(cluster: Cluster, position: int) -> None:
 
 
 def add_anticolocation_orderings(cluster: Cluster) -> None:
-    """Where two resources may not be together, one must have left before the other comes."""
+    """For each mandatory anti-colocation, make one resource leave a node before the other starts there."""
     for colocation in cluster.colocations:
         if colocation.score <= MINUS_INFINITY:
             _order_apart(cluster, colocation)
@@ -87,7 +87,10 @@ def _add_for(cluster: Cluster, resource: Resource) -> None:
 
 
 def _add_for_bundle(cluster: Cluster, bundle: Resource) -> None:
-    """Each part's own orderings come first: an action that nobody but a later wish needs must not exist yet."""
+    """Add a bundle's implicit orderings.
+
+    Each child's own orderings come first, because they must not apply to an action that only a later ordering creates.
+    """
     for replica in bundle.replicas:
         _add_for(cluster, replica.container)
         order_container(cluster, bundle, replica)
@@ -120,7 +123,7 @@ def _add_for_primitive(cluster: Cluster, resource: Resource) -> None:
 
 
 def add_load_points(cluster: Cluster) -> None:
-    """Make the actions that stand for room having been made on a node, also for what will turn out to rest."""
+    """Create each node's `load_stopped` pseudo-action, including for resources that will later be skipped."""
     if cluster.options.placement_strategy == "default":
         return
     by_name = sorted(cluster.nodes, key=lambda node: node.name)
@@ -140,7 +143,7 @@ def add_load_points(cluster: Cluster) -> None:
 
 
 def _with_utilization(resource: Resource) -> Iterator[Resource]:
-    """Yield the managed primitives that need room, in the order in which `_add_for` comes to them."""
+    """Yield the managed primitives that have utilization attributes, in the order in which `_add_for` visits them."""
     if resource.kind == PRIMITIVE and resource.managed and resource.utilization:
         yield resource
     parts = sorted(resource.children, key=instance_number) if resource.kind == CLONE else resource.children
@@ -160,7 +163,7 @@ def _load_point(cluster: Cluster, node: Node) -> Action:
 
 
 def _order_load(cluster: Cluster, resource: Resource) -> None:
-    """Nothing may start on a node before what leaves it has made room."""
+    """Order a resource's stops before `load_stopped`, and its starts after it, so that capacity is freed first."""
     for node in resource.found.running_on:
         stopped = _load_point(cluster, node)
         key = operation_key(resource.id, "stop")
@@ -231,7 +234,7 @@ def _order_member_with_group(
 
 
 def _marks_of_member(group: Resource, is_first: bool) -> tuple[int, int]:
-    """Return how the end of a member is ordered after the beginning, and before the completion, of its group's."""
+    """Return the ordering flags from a group's stop to a member's stop, and from there to the group's `stopped`."""
     if group.settings.ordered and is_first:
         return THEN_IMPLIES_FIRST_GRAPHED | ORDERED, FIRST_IMPLIES_THEN
     return THEN_IMPLIES_FIRST_GRAPHED, FIRST_IMPLIES_THEN_GRAPHED
@@ -271,7 +274,7 @@ def _add_for_clone(cluster: Cluster, clone: Resource) -> None:
 
 
 def _add_for_shrinking(cluster: Cluster, clone: Resource) -> None:
-    """Order the stops alone: a clone of which some instances have to go, and no more, has nothing else to do."""
+    """Add only the stop orderings, for a clone that needs no actions other than stopping some instances."""
     order_tasks(cluster, clone, "stop", clone, "stopped", UNRUNNABLE_FIRST_BLOCKS)
     for instance in sorted((instance for instance in clone.children if not instance.work.resting), key=instance_number):
         for resource in _with_utilization(instance) if cluster.options.placement_strategy != "default" else ():

@@ -25,7 +25,7 @@ from pengine.vocabulary import (
 
 
 def may_migrate(resource: Resource, current: Node) -> bool:
-    """Say whether a resource that moves can do so live."""
+    """Return whether a resource can move to its assigned node by live migration."""
     assigned = resource.placement.assigned
     return (
         resource.settings.allow_migrate
@@ -41,7 +41,7 @@ def may_migrate(resource: Resource, current: Node) -> bool:
 
 
 def _is_restarting_guest(node: Node) -> bool:
-    """Return whether a guest node is about to be recovered or moved, which a resource that arrives may not survive."""
+    """Return whether a guest node is about to be recovered or moved, which makes it an unsafe migration target."""
     launcher = node.connection.launcher if node.connection is not None else None
     if launcher is None:
         return False
@@ -49,7 +49,7 @@ def _is_restarting_guest(node: Node) -> bool:
 
 
 def add_migration_actions(cluster: Cluster, resource: Resource, current: Node) -> None:
-    """Ask for the migration beside stop and start; the ordering decides which of the two is done."""
+    """Create the migration actions in addition to the stop and start. The orderings decide which pair is executed."""
     assigned = resource.placement.assigned
     assert assigned is not None
     start = request_task(cluster, resource, "start", assigned, True)

@@ -1,4 +1,4 @@
-"""Notifications: telling the instances of a clone what is about to happen to the others, and what has.
+"""Create the notify actions that inform clone instances before and after actions on other instances.
 
 Source: Pacemaker Administration, "Clone notifications".
 """
@@ -31,7 +31,7 @@ from pengine.vocabulary import (
 
 
 def add_notifications(cluster: Cluster, clone: Resource, task: str, action: Action, complete: Action) -> None:
-    """Ask for the pseudo actions before and after a task of a clone, all optional as the task is."""
+    """Create the notification pseudo-actions before and after a clone's task. They are optional if the task is."""
     pre = _pseudo(cluster, clone, action, "notify", "pre", task)
     pre_done = _pseudo(cluster, clone, action, "notified", "confirmed-pre", task)
     pre.set(RUNNABLE)
@@ -51,7 +51,7 @@ def add_notifications(cluster: Cluster, clone: Resource, task: str, action: Acti
 
 
 def _take_runnable(action: Action, other: Action) -> None:
-    """Make an action runnable where, and only where, another one is."""
+    """Copy the runnable flag from `other` to `action`."""
     if other.flags & RUNNABLE:
         action.set(RUNNABLE)
     else:
@@ -80,7 +80,7 @@ _PHASES = (
 
 
 def _order_phases(clone: Resource, task: str) -> None:
-    """What goes down is over, and everybody told, before anything goes up."""
+    """Order a clone's notifications so that each phase completes before the next: demote, stop, start, promote."""
     present = clone.work.notifications
     for first, then in _PHASES:
         if task in (first, then) and first in present and then in present:
@@ -90,7 +90,7 @@ def _order_phases(clone: Resource, task: str) -> None:
 
 
 def order_notifications_after_fencing(cluster: Cluster, resource: Resource, stop: Action, fencing: Action) -> None:
-    """Tell the instances that are left of one that was stopped by the fencing of its node."""
+    """Notify a clone's surviving instances that an instance was stopped by fencing."""
     optional = bool(fencing.flags & OPTIONAL)
     actions: list[Action] = []
     for kind, task in (("post", "notify"), ("confirmed-post", "notified")):
@@ -111,11 +111,11 @@ def order_notifications_after_fencing(cluster: Cluster, resource: Resource, stop
     notify_instances(cluster, resource.top(), notification, _Lists())
 
 
-# Telling the instances
+# Notify actions
 
 
 class _Lists:
-    """Which instances are in which state, and which have what to do: (resource id, node)."""
+    """The clone instances in each state and with each scheduled task, as (resource id, node) pairs."""
 
     __slots__ = ("by_name",)
 
@@ -135,7 +135,7 @@ _ALIASES = {"unpromoted": "slave", "promoted": "master"}
 
 
 def create_notifications(cluster: Cluster, clone: Resource) -> None:
-    """Create the notify actions of a clone's instances, now that everything else is settled."""
+    """Create the notify actions of a clone's instances. Call this after all other actions are final."""
     for task in _TASKS:
         notification = clone.work.notifications.get(task)
         if notification is None:
@@ -205,7 +205,7 @@ def _host_name(node: Node) -> str:
 
 
 def notify_instances(cluster: Cluster, resource: Resource, notification: Notification, lists: _Lists) -> None:
-    """Create the notify actions of a resource or of all below it."""
+    """Create the notify actions for every primitive in a resource."""
     if resource.children:
         for child in resource.children:
             notify_instances(cluster, child, notification, lists)
@@ -228,7 +228,7 @@ def _notify_going_down(cluster: Cluster, resource: Resource, notification: Notif
     for node in resource.found.running_on:
         stop = newest_action(resource, "stop", node)
         if stop is not None and stop.flags & PSEUDO and (node.unclean or node.reset):
-            continue  # nobody is there to be told
+            continue  # a node that is being fenced cannot be notified
         _notify(cluster, resource, node, notification, before=True)
         if notification.task == "demote" or stop is None or stop.flags & OPTIONAL:
             _notify(cluster, resource, node, notification, before=False)
@@ -259,7 +259,7 @@ def _notify(cluster: Cluster, resource: Resource, node: Node, notification: Noti
     if pseudo is not None and done is not None and node.online and pseudo.flags & RUNNABLE:
         key = notify_key(resource.id, pseudo.meta["notify_type"], pseudo.meta["notify_operation"])
         action = request(cluster, resource, key, "notify", node, bool(pseudo.flags & OPTIONAL))
-        # Several nodes may be fenced at once: what is told first stands.
+        # If several nodes are fenced at once, the first values are kept.
         for values in (pseudo.meta, notification.entries):
             for name, value in values.items():
                 action.meta.setdefault(name, value)

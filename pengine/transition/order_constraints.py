@@ -1,4 +1,4 @@
-"""Order constraints: which action of which resource waits for which other.
+"""Convert configured order constraints into orderings between actions.
 
 Source: Pacemaker Explained, "Ordering constraints".
 """
@@ -44,7 +44,7 @@ _BLOCKING = frozenset({"start", "promote", "migrate_from"})
 
 
 def unpack_order(cluster: Cluster, definition: OrderDefinition) -> None:
-    """Ask for the orderings that a configured constraint means."""
+    """Add the ordering requests for a configured order constraint."""
     kind = _kind(definition.kind, definition.score)
     symmetric = _is_symmetric(definition.symmetrical, kind)
     if definition.sets:
@@ -78,7 +78,7 @@ def _kind(text: str | None, score: str | None) -> str:
 
 
 def _is_symmetric(text: str | None, kind: str) -> bool:
-    """Say whether stops happen in the reverse order; for serialised pairs there is no reverse."""
+    """Return whether a constraint also applies in reverse for stops. A Serialize constraint never does."""
     if kind == SERIALIZE_KIND:
         return False
     return text is None or is_true(text)
@@ -150,7 +150,7 @@ def _order(
 
 
 def _minimum_instances(first: Resource, definition: OrderDefinition) -> int:
-    """Return how many instances of a clone are enough; 0 where all that will run are needed."""
+    """Return how many clone instances must be runnable to satisfy an ordering, or 0 if no minimum applies."""
     if first.kind != CLONE:
         return 0
     minimum = leading_integer(first.meta.get("clone-min"))
@@ -258,17 +258,17 @@ def _order_between(
     kind: str,
     side: int,
 ) -> None:
-    """Order everything of one set before everything of the next (for the inverse: the other way round)."""
+    """Order one resource set before another. For the inverse side, use the inverse actions."""
     inverse = side == _INVERSE_SIDE
     first_action, then_action = left.action or "start", right.action or "start"
     if inverse:
         first_action = _INVERSE.get(first_action, first_action)
         then_action = _INVERSE.get(then_action, then_action)
-    # Between sets it is what comes after that says whether the impossible blocks.
+    # Between sets, the later action's task determines whether an unrunnable first action blocks it.
     marks = _marks(kind, then_action, side)
     firsts = set_members(cluster, definition.id, left) or []
     thens = set_members(cluster, definition.id, right) or []
-    # When things go down nothing is enough but all of them.
+    # Stops and demotions always wait for the whole set, regardless of require-all.
     if is_false(left.require_all) and first_action not in ("stop", "demote"):
         enough = global_pseudo_action(cluster, f"one-or-more:{left.id}")
         enough.required_before = 1

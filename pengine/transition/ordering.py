@@ -1,6 +1,6 @@
-"""Resolves ordering requests into edges, and lets what is required or impossible spread along them.
+"""Resolve ordering requests into edges, and propagate the required and runnable flags along them.
 
-See docs/design/scheduler.md, "Orderings".
+See docs/design/scheduler.md.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ from pengine.vocabulary import (
 
 
 def apply_orderings(cluster: Cluster) -> None:
-    """Resolve all requests and settle the flags of all actions."""
+    """Resolve all ordering requests and compute the final flags of all actions."""
     position = 0
     while position < len(cluster.ordering_requests):
         _resolve(cluster, cluster.ordering_requests[position])
@@ -118,13 +118,13 @@ def _find_by_task(resource: Resource, key: str) -> list[Action]:
 
 
 def _is_own_key(resource: Resource, key: str) -> bool:
-    """Say whether a key is that of the resource's own task, so that taking it apart gives nothing new."""
+    """Return whether an operation key already refers to this resource, so that it need not be translated."""
     length = len(resource.id)
     return key.startswith("_", length) and key.count("_", length) == 2 and key.startswith(resource.id)
 
 
 def _make_first(cluster: Cluster, resource: Resource, key: str) -> Action | None:
-    """Create the action that others wait for, unless there is nothing to stop or demote."""
+    """Create the missing first action of an ordering, unless the resource is already stopped or demoted."""
     _, task, interval_ms = split_key(key)
     role = role_of(resource, True)
     if (role == STOPPED and task == "stop") or (role == UNPROMOTED and task == "demote"):
@@ -145,13 +145,13 @@ def _order_resource_after(cluster: Cluster, first: Action | None, resource: Reso
 
 
 class OrderingEngine(Updater):
-    """Evaluates actions until nothing changes any more."""
+    """Propagates action flags along ordering edges until they no longer change."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
 
     def update(self, action: Action) -> None:
-        """Evaluate all that comes before an action, then, if it changed, all that comes after."""
+        """Evaluate an action's incoming edges and, if its flags change, the actions that follow it."""
         then = action
         changed = 0
         last_flags = then.flags
@@ -183,13 +183,13 @@ class OrderingEngine(Updater):
                 self.update(after.action)
 
     def _evaluate_anew(self, then: Action, edge: Edge) -> int:
-        """Evaluate an edge; one that has no effect is left out until something changes on one of its sides."""
+        """Evaluate an edge. If it has no effect, mark it to be skipped until one of its actions changes."""
         first = edge.action
         before = first.changes.count + then.changes.count
         changed = self._evaluate(then, first, edge)
-        # What can run is counted anew each time, so that such an edge has an effect always.
+        # MIN_RUNNABLE edges are never skipped, because the runnable inputs are recounted on every update.
         if not changed and not edge.marks & MIN_RUNNABLE and before == first.changes.count + then.changes.count:
-            # What a part tells its whole does not depend on the whole, which changes with each of its parts.
+            # An edge from a member to its parent does not depend on the parent, which changes with every member.
             alone = edge.marks == FIRST_IMPLIES_THEN_GRAPHED and _is_part(first, then)
             edge.settled = -2 - first.changes.count if alone else before
         return changed
@@ -224,7 +224,7 @@ class OrderingEngine(Updater):
         return apply_edge(self._cluster, self, first, then, first_flags, then_flags, edge)
 
     def block_dependents(self, action: Action) -> None:
-        """When a resource can't start, what must be with it can't either."""
+        """If a start or promotion is unrunnable, also block the resources that must be colocated with it."""
         if action.task not in ("start", "promote") or action.flags & RUNNABLE or action.resource is None:
             return
         resource = action.resource
@@ -255,7 +255,7 @@ class OrderingEngine(Updater):
 
 
 def _is_part(first: Action, then: Action) -> bool:
-    """Say whether an action is that of a primitive in the collective resource whose action comes later."""
+    """Return whether `first` belongs to a primitive inside the group, clone or bundle of `then`."""
     return (
         first.resource is not None
         and first.resource.kind == PRIMITIVE
@@ -265,7 +265,7 @@ def _is_part(first: Action, then: Action) -> bool:
 
 
 def _node_of(action: Action) -> Node | None:
-    """Return where an action takes place; the start of a group takes place where the group goes."""
+    """Return an action's node. For a group's start, return the group's assigned node."""
     resource = action.resource
     if resource is None or resource.kind != GROUP or action.task != "start":
         return action.node
@@ -283,7 +283,7 @@ def _is_ancestor(candidate: Resource, resource: Resource) -> bool:
 
 
 def _remap(action: Action) -> Action:
-    """Return the completion of a collective resource's action: what others really wait for."""
+    """Return the action that completes a collective resource's action, such as `running` for `start`."""
     resource = action.resource
     assert resource is not None
     if resource.kind < GROUP or "notify" in action.key or action.interval_ms:
@@ -302,13 +302,13 @@ def _remap(action: Action) -> Action:
     return found[-1] if found else action
 
 
-# Drops orderings that could never be kept: they would make actions wait for each other.
+# Removing orderings that would form loops
 
 
 def drop_invalid_orderings(cluster: Cluster) -> None:
-    """Drop edges between a guest and its own launcher, and room-making that waits for itself."""
+    """Drop edges from a guest node's actions to its own launcher, and capacity orderings that form a loop."""
     if not cluster.guests and cluster.options.placement_strategy == "default":
-        return  # there are neither guests nor is there any room to make
+        return  # there are no guest nodes and no capacity orderings
     for action in reversed(cluster.actions):
         for edge in reversed(action.before):
             if not edge.marks:
@@ -324,7 +324,7 @@ def drop_invalid_orderings(cluster: Cluster) -> None:
 
 
 def _drop_invalid_connection_orderings(cluster: Cluster) -> None:
-    """Drop the orderings with connections that would stall the transition."""
+    """Drop the orderings with remote connections that would stall the transition."""
     if not any(node.is_remote_kind for node in cluster.nodes):
         return
     for action in cluster.actions:
@@ -348,7 +348,7 @@ def _is_abandoned_migration(first: Action, then: Action) -> bool:
 
 
 def _is_guest_and_launcher(first: Action, then: Action, marks: int) -> bool:
-    """Nothing on a guest may come before what its own launcher does: it is gone when that stops."""
+    """Return whether an edge wrongly orders an action on a guest node before an action of that node's launcher."""
     node = first.node
     if marks & GUEST_ALLOWED or first.resource is None or node is None or node.connection is None:
         return False
@@ -358,7 +358,7 @@ def _is_guest_and_launcher(first: Action, then: Action, marks: int) -> bool:
 
 
 def _leads_to(cluster: Cluster, origin: Action, start: Action) -> bool:
-    """Say whether `start` has to wait, through whatever chain, for `origin`."""
+    """Return whether `start` waits for `origin`, directly or indirectly."""
     seen: set[int] = set()
     waiting = [start]
     while waiting:

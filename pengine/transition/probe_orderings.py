@@ -1,6 +1,6 @@
-"""What must wait for the probes: whatever relies on knowing where things run.
+"""Order probes before the actions that depend on knowing where a resource is active.
 
-See docs/design/scheduler.md, "Safety".
+See docs/design/scheduler.md.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ _PURE = frozenset({IF_ON_SAME_NODE_OR_TARGET, IF_REQUIRED_ON_SAME_NODE})
 
 
 def order_probes(cluster: Cluster) -> None:
-    """Add the orderings after probes, now that all other edges exist."""
+    """Add the orderings that follow probes. Call this after all other edges exist."""
     leading = _leading_to_restarts(cluster)
     for resource in cluster.resources:
         _order_probes_of(cluster, resource, leading)
@@ -47,7 +47,7 @@ def order_probes(cluster: Cluster) -> None:
 
 
 def _leading_to_restarts(cluster: Cluster) -> set[int]:
-    """Return the actions that anything which may restart, directly or not, comes after: others need no search."""
+    """Return the ids of the actions that may lead to a restart. Only these need to be searched from a probe."""
     waiting: list[Action] = []
     for action in cluster.actions:
         resource = action.resource
@@ -69,7 +69,7 @@ def _order_probes_of(cluster: Cluster, resource: Resource, leading: set[int]) ->
         _order_probes_of(cluster, child, leading)
     if resource.kind != PRIMITIVE:
         return
-    # What the probes of one resource are ordered with is the same on all nodes; what is added here leads no further.
+    # The stops are the same for this resource's probes on all nodes, and the new edges do not affect the search.
     restarts: dict[int, list[Action]] = {}
     for probe in reversed(resource.work.actions_by_key.get(operation_key(resource.id, "monitor"), [])):
         for edge in reversed(list(probe.after)):
@@ -85,7 +85,7 @@ def _order_probes_of(cluster: Cluster, resource: Resource, leading: set[int]) ->
 
 
 def _order_instance_starts(probe: Action, edge: Edge) -> None:
-    """An impossible probe blocks the inactive instances of its clone."""
+    """Make an unrunnable probe block the starts of its clone's inactive instances."""
     then = edge.action
     if (
         then.resource is None
@@ -112,7 +112,7 @@ _OPPOSITE = {"start": "stop", "promote": "demote"}
 
 
 def _stops_before_restarts(cluster: Cluster, probed: Resource, after: Action) -> list[Action]:
-    """Return what must not begin to stop before a probe is over: what restarts because of what that may find."""
+    """Return the stops and demotions that must wait for a probe, because its result decides whether they are needed."""
     found: list[Action] = []
     seen: set[int] = set()
     waiting = [after]
@@ -135,7 +135,7 @@ def _stops_before_restarts(cluster: Cluster, probed: Resource, after: Action) ->
 
 
 def _following(cluster: Cluster, probed: Resource, resource: Resource, action: Action) -> list[Action]:
-    """Return what follows from an action of a collective resource: also those of its own parts."""
+    """Return the actions that a group, clone or bundle action implies, including those of its own members."""
     partner: Resource | None = None
     interleaved = resource.kind > GROUP and resource.settings.interleave
     if interleaved:
@@ -153,7 +153,7 @@ def _following(cluster: Cluster, probed: Resource, resource: Resource, action: A
 
 
 def _order_instead_of_stop(wish: OrderingRequest) -> None:
-    """What waits for a resource's stop also waits for its probes, since one may find it running."""
+    """Make actions that wait for a resource's stop also wait for its probes, which may find it running."""
     resource = wish.first_resource
     if resource is None or resource.kind != PRIMITIVE or resource is wish.then_resource:
         return
@@ -183,7 +183,7 @@ def _is_exempt(resource: Resource, probe: Action, then: Action) -> bool:
         return True
     connection = probe.node.connection if probe.node is not None else None
     if connection is not None and connection is then.resource and then.task == "stop":
-        # Where the probe waits for the start of its connection, which waits for this stop, nothing would ever be done.
+        # Avoid a loop: the probe may wait for the connection's start, which waits for this stop.
         return any(edge.action.resource is connection and edge.action.task == "start" for edge in probe.before)
     if then.task == "stonith" and then.meta.get("stonith_action") == "on" and then.node is probe.node:
         return True

@@ -1,6 +1,6 @@
-"""Probes: finding out where things run before anything is started.
+"""Schedule the probes that discover where resources are active before anything is started.
 
-Source: Pacemaker Explained, "Probes". See docs/design/scheduler.md, "Safety".
+Source: Pacemaker Explained, "Probes". See also docs/design/scheduler.md.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from pengine.vocabulary import (
 
 
 def schedule_probes(cluster: Cluster) -> None:
-    """Ask every usable node about every resource of which it is not known whether it runs there."""
+    """Schedule a probe for each resource on each usable node where its state is unknown."""
     if not cluster.options.enable_startup_probes:
         return
     clones: dict[str, _Chosen] = {}
@@ -49,7 +49,7 @@ def schedule_probes(cluster: Cluster) -> None:
             continue
         if node.unclean or not node.discovery:
             continue
-        if unknown is None:  # in a running cluster there are few
+        if unknown is None:  # computed once; usually short in a running cluster
             online = {node.index for node in cluster.nodes if node.online or _is_unseen_guest(cluster, node)}
             unknown = [resource for resource in cluster.resources if not _is_known(resource, online)]
         for resource in unknown:
@@ -68,7 +68,7 @@ def _is_unseen_guest(cluster: Cluster, node: Node) -> bool:
 
 
 def _is_known(resource: Resource, nodes: set[int]) -> bool:
-    """Say whether nothing is to be asked about a resource, since it is known of all these nodes."""
+    """Return whether a resource's state is known on all these nodes, so that it needs no probes."""
     if resource.kind == PRIMITIVE:
         return nodes <= resource.found.known_on.keys()
     if resource.kind == GROUP:
@@ -85,7 +85,9 @@ def _is_known(resource: Resource, nodes: set[int]) -> bool:
 
 
 class _Chosen:
-    """Which instance of an anonymous clone is asked about on which node: one known there, or one that goes there."""
+    """Selects the instance of an anonymous clone to probe on each node: one with history there, or one
+    assigned there.
+    """
 
     __slots__ = ("_assigned", "_first", "_known")
 
@@ -100,7 +102,7 @@ class _Chosen:
                 self._assigned.setdefault(node.index, instance)
 
     def on(self, node: Node) -> Resource:
-        """Return the instance to ask about on a node."""
+        """Return the instance to probe on a node."""
         return self._known.get(node.index) or self._assigned.get(node.index, self._first)
 
 
@@ -131,7 +133,7 @@ def _probe_bundle(cluster: Cluster, bundle: Resource, node: Node, clones: dict[s
 def _probe_clone(cluster: Cluster, clone: Resource, node: Node, clones: dict[str, _Chosen]) -> None:
     sort_by_number(clone)
     if clone.id in cluster.departures:
-        return  # all nodes were asked before it came to rest
+        return  # a partially scheduled clone has already been probed on all nodes
     if clone.placement.exclusive_discovery:
         table = clone.placement.allowed
         if table.scores[node.index] == ABSENT or table.modes[node.index] != PROBE_EXCLUSIVE:
@@ -169,7 +171,7 @@ def _probe_primitive(cluster: Cluster, resource: Resource, node: Node) -> None:
 
 
 def may_be_on_remote(cluster: Cluster, resource: Resource, node: Node) -> bool:
-    """Say whether a resource is of a kind that a remote or guest node could run."""
+    """Return whether this type of resource can run on a remote or guest node."""
     if resource.is_fence_device or resource.is_connection:
         return False
     if not node.is_guest:
@@ -180,7 +182,10 @@ def may_be_on_remote(cluster: Cluster, resource: Resource, node: Node) -> bool:
 
 
 def _guest_stays(cluster: Cluster, resource: Resource, node: Node) -> bool:
-    """Say whether a guest will be there for the probe; where not, starting waits for it to be settled."""
+    """Return whether a guest node will be up for a probe.
+
+    If it will not, order the resource's start after the probe or stop of the guest's launcher instead.
+    """
     connection = node.connection
     assert connection is not None
     guest = connection.launcher

@@ -1,7 +1,8 @@
-"""Makes a promotion wait for the instances that may be promoted without a history.
+"""Make a promotion wait for the probes of instances whose history was erased, since they may still be promoted.
 
 Pacemaker orders probes only before starts. If the unprobed instance is not going to start, for example because its node
-is shutting down, another instance is promoted at once. A probe that finds a running instance aborts the transition.
+is shutting down, Pacemaker promotes another instance at once. Waiting prevents two primaries, because a probe that
+finds a running instance aborts the transition.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from pengine.vocabulary import ORDERED, PRIMITIVE
 
 
 def order_promotions_after_probes(cluster: Cluster) -> None:
-    """Add the orderings. Call this after all others are applied, so that loops can be avoided."""
+    """Order promotions after the relevant probes. Call this after all other orderings, so that it can avoid loops."""
     promotions: dict[Resource, list[Action]] = {}
     for action in cluster.actions:
         if action.task == "promote" and action.resource and action.resource.kind == PRIMITIVE and is_due(action):
@@ -29,10 +30,10 @@ def order_promotions_after_probes(cluster: Cluster) -> None:
 
 
 def _checks(cluster: Cluster, top: Resource, node: Node) -> list[Action]:
-    """Return the actions that reveal or end the instances of a clone or bundle on a node.
+    """Return the actions that probe or stop the instances of a clone or bundle on a node.
 
-    A remote or guest node is not probed while it seems to be down or is about to stop. The probes of its connection
-    and its launcher, and the launcher's stop, are therefore included.
+    A remote or guest node is not probed while it seems to be down or is about to stop. The probes of its connection and
+    its launcher, and the launcher's stop, are therefore included.
     """
     connection = node.connection
     launcher = connection.launcher if connection is not None else None

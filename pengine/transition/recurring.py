@@ -1,4 +1,4 @@
-"""Recurring operations: which monitors run where, and which are to be cancelled.
+"""Schedule and cancel recurring operations such as monitors.
 
 Source: Pacemaker Explained, "Monitoring resources for failure".
 """
@@ -33,14 +33,14 @@ _NEVER_RECURRING = frozenset({"start", "stop", "promote", "demote", "reload-agen
 
 
 def add_recurring_actions(cluster: Cluster, resource: Resource) -> None:
-    """Ask for the monitors of a primitive, or for the end of those that no longer apply."""
+    """Schedule a primitive's recurring operations, and cancel those that no longer apply."""
     if resource.found.blocked or resource.maintenance:
         return
     node = resource.placement.assigned
     start: Action | None = None
     if node is not None and not node.maintenance and (resource.placement.next_role != STOPPED or not resource.managed):
-        # Asked for even where nothing recurs: the start of a resource that is not managed becomes optional again by it,
-        # and what is ordered after that start would otherwise wait for something that is never done.
+        # Request the start even if there are no recurring operations. This makes an unmanaged resource's start optional
+        # again. Otherwise later actions would wait for a start that is never executed.
         key = operation_key(resource.id, "start")
         start = request(cluster, resource, key, "start", node, True)
     for operation in [item for item in resource.definition.operations if is_recurring(resource, item)]:
@@ -50,7 +50,7 @@ def add_recurring_actions(cluster: Cluster, resource: Resource) -> None:
 
 
 def is_recurring(resource: Resource, operation: OperationDefinition) -> bool:
-    """Say whether an operation of a resource is one that is repeated."""
+    """Return whether a configured operation is a valid, enabled recurring operation."""
     if not operation.interval_ms or not operation.id or operation.name in _NEVER_RECURRING:
         return False
     same = [
@@ -110,7 +110,7 @@ def _order_monitor(cluster: Cluster, resource: Resource, key: str, monitor: Acti
 
 
 def cancel_action(cluster: Cluster, resource: Resource, key: str, task: str, interval_ms: int, node: Node) -> Action:
-    """Turn the action of a running recurring operation into its cancellation."""
+    """Convert the action of an active recurring operation into a cancel action."""
     cancel = request(cluster, resource, key, "cancel", node, False, interval_ms)
     change_task(resource, cancel, "cancel")
     cancel.cancel_task = task
@@ -138,7 +138,7 @@ def _cancel_for_role(
 
 
 def _add_for_stopped_role(cluster: Cluster, resource: Resource, operation: OperationDefinition) -> None:
-    """A monitor for the role Stopped runs wherever the resource does not; only for unique resources."""
+    """Schedule a monitor for the Stopped role on all nodes but the assigned one. Anonymous clones are excluded."""
     if parse_role(operation.attributes.get("role")) != STOPPED or not resource.settings.unique:
         return
     key = operation_key(resource.id, operation.name, operation.interval_ms)

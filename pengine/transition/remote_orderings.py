@@ -1,4 +1,4 @@
-"""Orders what happens on remote and guest nodes with their connections and launchers.
+"""Order the actions on remote and guest nodes relative to those nodes' connections and launchers.
 
 Source: Pacemaker Remote.
 """
@@ -27,12 +27,12 @@ from pengine.vocabulary import (
     UNRUNNABLE_FIRST_BLOCKS,
 )
 
-# What a connection to a remote node is about to be
+# States of a remote connection during the transition
 UNKNOWN_STATE, ALIVE, RESTING, FAILED, GOING = 0, 1, 2, 3, 4
 
 
 def order_remote_actions(cluster: Cluster) -> None:
-    """Ask that actions on remote nodes happen while those nodes can be reached."""
+    """Add orderings so that actions on remote and guest nodes run while those nodes are connected."""
     if not any(node.is_remote_kind for node in cluster.nodes):
         return
     for action in reversed(list(cluster.actions)):
@@ -61,10 +61,10 @@ def order_remote_actions(cluster: Cluster) -> None:
 
 
 def is_leftover_stop(cluster: Cluster, action: Action) -> bool:
-    """Return whether an action stops a connection on a member that the connection has already left.
+    """Return whether an action stops a connection on a cluster node from which it has already migrated.
 
-    Such a stop does not disconnect the node, so the orderings of the connection's stop do not apply to it. They would
-    turn every live migration to or from the node into a restart.
+    Such a stop does not disconnect the remote node, so the orderings of the connection's stop do not apply to it. They
+    would turn every live migration to or from the remote node into a restart.
     """
     resource = action.resource
     if not (action.flags & MIGRATION_ABORT and cluster.state.as_run and resource and resource.is_connection):
@@ -73,7 +73,7 @@ def is_leftover_stop(cluster: Cluster, action: Action) -> bool:
 
 
 def _order_stop_elsewhere(cluster: Cluster, resource: Resource, node: Node, connection: Resource) -> None:
-    """A resource stays where it is until the node that it moves to can be reached."""
+    """Delay a moving resource's stop until the connection to its new node has started."""
     key = operation_key(connection.id, "start")
     for other in reversed(list(resource.work.actions)):
         if other.task == "stop" and other.node is not node:
@@ -95,7 +95,7 @@ def is_dispensable(first: Action, then: Action, marks: int) -> bool:
 
 
 def connection_state(node: Node, connection: Resource) -> int:
-    """Say what the connection to a remote node is about to be."""
+    """Return the state of a remote node's connection during this transition."""
     host = current_node(connection)
     if connection.placement.next_role == STOPPED or connection.placement.assigned is None:
         if host is not None and host.unclean:
@@ -119,7 +119,7 @@ def connection_state(node: Node, connection: Resource) -> int:
 
 
 def is_failed_remote(node: Node) -> bool:
-    """Say whether a remote node can't be reached any more."""
+    """Return whether a remote node's connection has failed and cannot be recovered."""
     connection = node.connection
     return (
         node.kind == "remote"
@@ -159,7 +159,7 @@ def _order_on_remote(cluster: Cluster, action: Action, node: Node, connection: R
         _after_start(cluster, connection, action, FIRST_IMPLIES_THEN if state == FAILED else 0)
     elif task in ("stop", "migrate_to", "migrate_from"):
         if state == FAILED:
-            # Nobody can stop it there: fencing is what does.
+            # The node is unreachable, so only fencing can stop the resource.
             fence_node(cluster, node, "resources are active but connection is unrecoverable")
         elif state == ALIVE or connection.placement.next_role == STOPPED:
             _before_stop(cluster, action, connection, THEN_IMPLIES_FIRST)

@@ -1,7 +1,7 @@
-"""Stops a removed resource before a resource that may replace it becomes active.
+"""Stop a removed resource before a resource that may replace it becomes active.
 
-A rename looks like one removed and one new resource. Pacemaker does not order the two, so both use the same data at
-once. These rules apply only to documents read `as_run`.
+A rename appears as one removed and one new resource. Pacemaker does not order the two, so both can use the same data at
+once. These rules apply only with `ClusterState.as_run`.
 """
 
 from __future__ import annotations

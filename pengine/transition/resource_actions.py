@@ -1,4 +1,4 @@
-"""Creates the actions that bring each resource from where and what it is to where and what it shall be."""
+"""Create the actions that take each resource from its current node and role to the assigned ones."""
 
 from __future__ import annotations
 
@@ -47,11 +47,11 @@ _NEXT_STEP = (
     (STOPPED, STOPPED, STOPPED, UNPROMOTED, PROMOTED),
     (STOPPED, UNPROMOTED, UNPROMOTED, UNPROMOTED, PROMOTED),
 )
-"""By present and wanted role: the role that comes next on the way."""
+"""The next intermediate role, indexed by current role and target role."""
 
 
 def create_actions(cluster: Cluster, resource: Resource) -> None:
-    """Create the actions of a resource and of everything below it."""
+    """Create the actions of a resource and its descendants."""
     if resource.work.shrinking:
         _create_stops(cluster, resource)
     elif resource.kind == PRIMITIVE:
@@ -75,7 +75,7 @@ def _create_group_actions(cluster: Cluster, group: Resource) -> None:
 
 
 def _create_stops(cluster: Cluster, collective: Resource) -> None:
-    """Create the actions of a clone of which some instances have to be stopped, and of these if they are groups."""
+    """Create only the stop actions of a clone that must stop some instances, or of a group instance within it."""
     for part in collective.children:
         if part.work.resting:
             continue
@@ -89,11 +89,11 @@ def _create_stops(cluster: Cluster, collective: Resource) -> None:
     if not in_clone:
         stopped.priority = INFINITY
         for instance in collective.children if collective.settings.promotable else ():
-            instance.priority = collective.priority  # it served as promotion score until now
+            instance.priority = collective.priority  # the field held the promotion score until now
 
 
 class _InstanceStates:
-    """What the instances of a clone are about to do, taken together."""
+    """A summary of whether any of a clone's instances are active, starting, stopping or restarting."""
 
     __slots__ = ("active", "restarting", "starting", "stopping")
 
@@ -104,7 +104,7 @@ class _InstanceStates:
         self.restarting = False
 
     def take(self, instance: Resource) -> None:
-        """Take one instance (or a member of one) into account."""
+        """Add the state of an instance or group member to the summary."""
         if instance.children:
             for child in instance.children:
                 self.take(child)
@@ -192,7 +192,7 @@ def _create_promotable_actions(cluster: Cluster, clone: Resource) -> None:
         if clone.settings.notify:
             add_notifications(cluster, clone, task, action, complete)
     for instance in clone.children:
-        instance.priority = clone.priority  # it served as promotion score until now
+        instance.priority = clone.priority  # the field held the promotion score until now
 
 
 def _any_required(resource: Resource, task: str) -> bool:
@@ -202,7 +202,7 @@ def _any_required(resource: Resource, task: str) -> bool:
 
 
 class _PrimitivePlan:
-    """Works out the actions of one primitive."""
+    """Determines and creates the actions of one primitive."""
 
     def __init__(self, cluster: Cluster, resource: Resource) -> None:
         self.cluster = cluster
@@ -231,7 +231,7 @@ class _PrimitivePlan:
             add_migration_actions(cluster, resource, self.current)
 
     def _decide(self) -> bool:
-        """Find out what must be stopped, and whether a live migration is possible instead."""
+        """Determine whether the resource must be stopped, and return whether it can migrate live instead."""
         cluster, resource, current = self.cluster, self.resource, self.current
         moving = (
             current is not None
@@ -290,7 +290,7 @@ class _PrimitivePlan:
                 self.need_stop = True
 
     def _restart_chain(self) -> None:
-        """Go down from the present role and up to it again; optional unless something demands it."""
+        """Create the actions that restart the resource into its current role. They are optional unless needed."""
         resource = self.resource
         self.restarting = True
         role = resource.found.orig_role
@@ -328,7 +328,7 @@ class _PrimitivePlan:
             self._demote(optional)
 
     def _is_expected(self, node: Node) -> bool:
-        """Say whether a multiply active resource may simply stay on this node."""
+        """Return whether a multiply active resource may keep running on this node under stop_unexpected."""
         return (
             self.stop_unexpected
             and self.restarting

@@ -25,7 +25,7 @@ _T = TypeVar("_T")
 
 
 def with_stops_after_probes(cluster: Cluster, synapses: list[Synapse]) -> list[Synapse]:
-    """Return the synapses with the additional inputs.
+    """Return the synapses with probes added as inputs of the stops that depend on their results.
 
     Only probes that do not themselves wait for a delayed stop are used, so no ordering loop can result.
     """
@@ -86,9 +86,9 @@ def _subject(action: Action) -> Resource | Action:
 
 
 def _dependencies(cluster: Cluster) -> dict[Resource | Action, set[Resource | Action]]:
-    """Return, for each outermost resource, the resources whose state directly affects its plan.
+    """Return, for each top-level resource, the resources whose state directly affects its plan.
 
-    The pseudo action that stands for a resource set with `require-all=false`, or for `clone-min`, is a link as well.
+    The pseudo-actions for `require-all=false` and `clone-min` are included as intermediate vertices.
     """
     found: dict[Resource | Action, set[Resource | Action]] = {}
     for colocation in cluster.colocations:
@@ -115,7 +115,7 @@ def _activated(resource: Resource | None, key: str, action: Action | None) -> Re
 
 
 def _closure(seeds: Iterable[_T], neighbours: Callable[[_T], Iterable[_T]]) -> set[_T]:
-    """Return the seeds and everything that can be reached from them."""
+    """Return all vertices that are reachable from `seeds`, including the seeds."""
     found = set(seeds)
     waiting = list(found)
     while waiting:

@@ -1,4 +1,4 @@
-"""Unfencing: opening the way to shared devices for a node before it may use them.
+"""Schedule unfencing, which grants a node access to shared devices before its resources start.
 
 Source: Pacemaker Explained, "Unfencing".
 """
@@ -23,12 +23,12 @@ from pengine.vocabulary import (
 
 
 def unfence_action(cluster: Cluster, node: Node, optional: bool, reason: str | None) -> Action:
-    """Ask for the unfencing of a node."""
+    """Find or create the action that unfences a node."""
     return fence_action(cluster, node, "on", optional, reason)
 
 
 def order_unfencing(cluster: Cluster, resource: Resource) -> None:
-    """On every allowed node: stop, then unfence, then start."""
+    """Order a resource's stop before, and its start after, the unfencing of each allowed node."""
     allowed = [node for node in cluster.nodes if cluster.entry_exists(resource, node)]
     for node in sorted(allowed, key=lambda node: node.name):
         unfence = unfence_action(cluster, node, True, None)
@@ -55,7 +55,7 @@ def order_unfencing(cluster: Cluster, resource: Resource) -> None:
 
 
 def order_after_unfencing(cluster: Cluster, resource: Resource, node: Node, action: Action, marks: int) -> None:
-    """Let an action that needs the node unfenced wait for it; unfence a node that never was."""
+    """Order an action after its node's unfencing if needed. Require the unfencing if the node has never had one."""
     if not cluster.unfencing:
         return
     if not (resource.is_fence_device or resource.settings.requires == NEEDS_UNFENCING):
@@ -67,9 +67,9 @@ def order_after_unfencing(cluster: Cluster, resource: Resource, node: Node, acti
 
 
 def trigger_unfencing(cluster: Cluster, device: Resource, node: Node, reason: str) -> None:
-    """Unfence a node anew because a device that is active there has changed.
+    """Unfence a node again because the configuration of a fence device that is active there has changed.
 
-    Where that node is about to go, the device will serve another one: all that it may run on are unfenced.
+    If that node is unusable, the device will move, so all its allowed nodes are unfenced instead.
     """
     if not (cluster.unfencing and device.is_fence_device and is_unfencing_device(device)):
         return
@@ -82,5 +82,5 @@ def trigger_unfencing(cluster: Cluster, device: Resource, node: Node, reason: st
 
 
 def node_is_usable(node: Node) -> bool:
-    """Say whether a node is in a state in which unfencing it makes sense."""
+    """Return whether a node can be unfenced: it is neither unclean nor shutting down."""
     return not (node.unclean or node.shutdown)
