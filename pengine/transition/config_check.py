@@ -243,7 +243,7 @@ def schedule_removed_cleanups(cluster: Cluster) -> None:
                 continue
             if failcount(cluster, resource, node, effective=True).count == 0:
                 continue
-            action = clear_failcount(cluster, resource, node, "it is no longer configured")
+            action = clear_failcount(cluster, resource, node, "the resource is no longer configured")
             request_ordering(
                 cluster,
                 resource,

@@ -76,7 +76,7 @@ def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
                 shutdowns.append(shutdown)
         if node.unclean and not can_fence(cluster, node):
             cluster.note(
-                f"node {node.name} is unclean and can't be fenced: what it ran is not recovered",
+                f"node {node.name} is unclean and cannot be fenced, so its resources cannot be recovered",
                 topic=state_topic(node.name),
             )
     for member, fencing in product(live, postponed):

@@ -121,7 +121,9 @@ def _order_pair(
     inverse_first, inverse_then = _INVERSE.get(first_action), _INVERSE.get(then_action)
     if inverse_first is None or inverse_then is None:
         cluster.note(
-            f"constraint {definition.id}: '{first_action}' has no opposite to order when stopping", definition.id
+            f"constraint {definition.id}: cannot be symmetrical because "
+            f"'{first_action if inverse_first is None else then_action}' has no inverse action",
+            definition.id,
         )
         return
     _order(cluster, definition.id, then, inverse_then, first, inverse_first, _marks(kind, inverse_then, _INVERSE_SIDE))
