@@ -44,8 +44,8 @@ PARAMETERS = (
     Parameter(
         "device",
         "block device",
-        "The source to mount: a block device, an image file (with the loop option), an NFS export "
-        "(server:/path),\nthe source directory of a bind mount, -U UUID or -L LABEL.",
+        "The source to mount: a block device, an image file (with the loop option), an NFS export (server:/path),\n"
+        "the source directory of a bind mount, -U UUID or -L LABEL.",
         required=True,
     ),
     Parameter("directory", "mount point", "The mount point. It is created if it is missing.", required=True),
@@ -82,8 +82,8 @@ PARAMETERS = (
     Parameter(
         "force_unmount",
         "Kill processes before unmount",
-        "Whether a stop kills the processes that use the filesystem: true, false or safe. The search "
-        "for processes\ndoes not block on a hung filesystem, so true and safe are equivalent.",
+        "Whether a stop kills the processes that use the filesystem: true, false or safe. The search for processes\n"
+        "does not block on a hung filesystem, so true and safe are equivalent.",
         default="true",
     ),
 )
@@ -342,9 +342,8 @@ AGENT = Agent(
     name="Filesystem",
     version="1.1",
     short="Manages filesystem mounts",
-    long="Mounts and unmounts a filesystem. The default monitor checks that it is mounted. With "
-    "OCF_CHECK_LEVEL 10\nthe monitor also reads from the device. With level 20 it writes a status file "
-    "and reads it back.",
+    long="Mounts and unmounts a filesystem. The default monitor checks that it is mounted. With OCF_CHECK_LEVEL 10\n"
+    "the monitor also reads from the device. With level 20 it writes a status file and reads it back.",
     parameters=PARAMETERS,
     actions=(
         Action("start", 60),

@@ -31,17 +31,16 @@ PARAMETERS = (
     Parameter(
         "ip",
         "IPv4 or IPv6 address",
-        "The virtual IP address, such as 192.168.1.1 or 2001:db8::1.\nAn IPv6 zone (fe80::5%eth0) "
-        "selects the interface. A permanent address of a node is rejected.",
+        "The virtual IP address, such as 192.168.1.1 or 2001:db8::1.\n"
+        "An IPv6 zone (fe80::5%eth0) selects the interface. A permanent address of a node is rejected.",
         required=True,
         unique=True,
     ),
     Parameter(
         "nic",
         "Network interface",
-        "The interface to add the address to. Defaults to the interface of the most specific route to "
-        "the address.\nAn alias such as eth0:1 is read as an interface and a label, but iflabel is "
-        "preferred for labels.",
+        "The interface to add the address to. Defaults to the interface of the most specific route to the address.\n"
+        "An alias such as eth0:1 is read as an interface and a label, but iflabel is preferred for labels.",
     ),
     Parameter(
         "cidr_netmask",
@@ -129,8 +128,8 @@ PARAMETERS = (
     Parameter(
         "preferred_lft",
         "IPv6 preferred lifetime",
-        "Number of seconds for which an IPv6 address is preferred as a source address, or "
-        "'forever'.\nUse 0 for an address that should only receive connections.",
+        "Number of seconds for which an IPv6 address is preferred as a source address, or 'forever'.\n"
+        "Use 0 for an address that should only receive connections.",
         default="forever",
     ),
     Parameter(
@@ -451,9 +450,8 @@ AGENT = Agent(
     name="IPaddr2",
     version="1.0",
     short="Manages virtual IPv4 and IPv6 addresses (Linux specific version)",
-    long="Adds a virtual IP address to an interface and removes it again. A start announces the address by "
-    "gratuitous\nARP (IPv4) or neighbour advertisement (IPv6). The first announcement is sent before "
-    "the start completes.",
+    long="Adds a virtual IP address to an interface and removes it again. A start announces the address by gratuitous\n"
+    "ARP (IPv4) or neighbour advertisement (IPv6). The first announcement is sent before the start completes.",
     parameters=PARAMETERS,
     actions=(
         Action("start", 20),

@@ -217,8 +217,8 @@ AGENT = Agent(
     name="anything",
     version="1.0",
     short="Runs any program as a resource",
-    long="Starts a program and monitors its process. A stop terminates the process and its descendants.\nThe "
-    "program must stay in the foreground. If it normally daemonises, pass the option that prevents this.",
+    long="Starts a program and monitors its process. A stop terminates the process and its descendants.\n"
+    "The program must stay in the foreground. If it normally daemonises, pass the option that prevents this.",
     parameters=(
         Parameter("binfile", "Program", "Absolute path of the program. It must stay in the foreground.", required=True),
         Parameter("cmdline_options", "Options", "Command-line arguments for the program, in shell syntax."),
@@ -244,8 +244,8 @@ AGENT = Agent(
         Parameter(
             "monitor_hook",
             "Health check command",
-            "A shell command that each monitor runs in addition to checking the process. Exit status 0 "
-            "means healthy.\nA start waits until the command succeeds.",
+            "A shell command that each monitor runs in addition to checking the process. Exit status 0 means healthy.\n"
+            "A start waits until the command succeeds.",
         ),
         Parameter(
             "stop_timeout",

@@ -134,9 +134,9 @@ AGENT = Agent(
     name="apache",
     version="1.0",
     short="Apache web server",
-    long="Starts and stops an Apache web server. Each monitor requests a page. The server can use the "
-    "distribution's\nconfiguration or a custom file. Disable the system's own service with 'systemctl "
-    "disable apache2'.\nA stop allows half of its timeout for current requests to finish.",
+    long="Starts and stops an Apache web server. Each monitor requests a page. The server can use the distribution's\n"
+    "configuration or a custom file. Disable the system's own service with 'systemctl disable apache2'.\n"
+    "A stop allows half of its timeout for current requests to finish.",
     parameters=(
         Parameter(
             "configfile",
@@ -160,15 +160,15 @@ AGENT = Agent(
         Parameter(
             "statusurl",
             "Status page URL",
-            "The page that the monitor requests from the loopback address: a URL, or a path on this "
-            "server.\nIf neither statusurl nor testregex is set, any HTTP response counts as success.",
+            "The page that the monitor requests from the loopback address: a URL, or a path on this server.\n"
+            "If neither statusurl nor testregex is set, any HTTP response counts as success.",
             reloadable=True,
         ),
         Parameter(
             "testregex",
             "Expected content of the status page",
-            "A case-insensitive extended regular expression that must match a line of the status "
-            "page.\nThe default matches the closing html tag.",
+            "A case-insensitive extended regular expression that must match a line of the status page.\n"
+            "The default matches the closing html tag.",
             reloadable=True,
         ),
         Parameter(
@@ -193,9 +193,8 @@ AGENT = Agent(
         Parameter(
             "testconffile",
             "Test definition file",
-            "A file that defines the test for check level 10, which keeps passwords out of the CIB. A "
-            "test consists of\nthe line 'test NAME', lines that begin with url, match, user and "
-            "password, and the line 'end'.",
+            "A file that defines the test for check level 10, which keeps passwords out of the CIB. A test consists\n"
+            "of the line 'test NAME', lines that begin with url, match, user and password, and the line 'end'.",
             reloadable=True,
         ),
         Parameter(

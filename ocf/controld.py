@@ -130,8 +130,8 @@ AGENT = Agent(
     name="controld",
     version="1.0",
     short="Distributed lock manager (DLM) for cluster filesystems",
-    long="Runs dlm_controld. Configure it as a clone on all nodes that mount GFS2 or OCFS2, or that use "
-    "lvmlockd.\nIt requires fencing, and 'engine corosync' in ha.cf.",
+    long="Runs dlm_controld. Configure it as a clone on all nodes that mount GFS2 or OCFS2, or that use lvmlockd.\n"
+    "It requires fencing, and 'engine corosync' in ha.cf.",
     parameters=(
         Parameter(
             "args",

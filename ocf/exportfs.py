@@ -281,15 +281,14 @@ AGENT = Agent(
     name="exportfs",
     version="1.0",
     short="NFS exports",
-    long="Exports directories through the kernel's NFS server, which must be running on the node.\nStart "
-    "this resource after the filesystem and before the virtual IP, so that clients always find the "
-    "export.",
+    long="Exports directories through the kernel's NFS server, which must be running on the node.\n"
+    "Start this resource after the filesystem and before the virtual IP, so that clients always find the export.",
     parameters=(
         Parameter(
             "clientspec",
             "Clients",
-            "The clients that may mount the directories: a host, a network, a wildcard or *. See "
-            "exports(5).\nEach resource accepts one value.",
+            "The clients that may mount the directories: a host, a network, a wildcard or *. See exports(5).\n"
+            "Each resource accepts one value.",
             required=True,
         ),
         Parameter("options", "Options", "Comma-separated export options. See exports(5)."),
@@ -297,9 +296,8 @@ AGENT = Agent(
         Parameter(
             "fsid",
             "Filesystem identifier",
-            "A number or UUID, unique among all exports, by which clients recognise the filesystem "
-            "after a failover.\nAdditional directories get consecutive numbers. Use 0 or 'root' for the "
-            "NFSv4 root.",
+            "A number or UUID, unique among all exports, by which clients recognise the filesystem after a failover.\n"
+            "Additional directories get consecutive numbers. Use 0 or 'root' for the NFSv4 root.",
             required=True,
         ),
         Parameter(
@@ -312,16 +310,16 @@ AGENT = Agent(
         Parameter(
             "wait_for_leasetime_on_stop",
             "Wait for NFSv4 clients",
-            "On stop, wait for the leases of NFSv4 clients to expire. The stop timeout must be longer "
-            "than\nthe value in /proc/fs/nfsd/nfsv4leasetime.",
+            "On stop, wait for the leases of NFSv4 clients to expire. The stop timeout must be longer than\n"
+            "the value in /proc/fs/nfsd/nfsv4leasetime.",
             kind="boolean",
             default="0",
         ),
         Parameter(
             "rmtab_backup",
             "Client list backup",
-            "File, relative to the exported directory, in which the list of NFSv3 clients is saved for "
-            "a failover.\nUse 'none' to disable the backup.",
+            "File, relative to the exported directory, in which the list of NFSv3 clients is saved for a failover.\n"
+            "Use 'none' to disable the backup.",
             default=".rmtab",
         ),
     ),

@@ -123,8 +123,8 @@ AGENT = Agent(
     name="ipvs",
     version="1.0",
     short="IPVS load balancer with keepalived health checks",
-    long="Runs 'keepalived --check', which configures IPVS virtual servers and checks their real "
-    "servers.\nVRRP is not used. In a group, list this resource after the virtual IP addresses.",
+    long="Runs 'keepalived --check', which configures IPVS virtual servers and checks their real servers.\n"
+    "VRRP is not used. In a group, list this resource after the virtual IP addresses.",
     parameters=(
         Parameter(
             "config",

@@ -42,9 +42,8 @@ AGENT = Agent(
     name="nfsnotify",
     version="1.0",
     short="Notifies NFSv3 clients to reclaim their locks",
-    long="Start this resource after the built-in nfsserver agent (with nfs_no_notify=true) and after its "
-    "virtual IP.\nWithout a notification, clients keep relying on locks that the server may grant to "
-    "other clients.",
+    long="Start this resource after the built-in nfsserver agent (with nfs_no_notify=true) and after its virtual IP.\n"
+    "Without a notification, clients keep relying on locks that the server may grant to other clients.",
     parameters=(
         Parameter(
             "source_host",

@@ -193,10 +193,10 @@ AGENT = Agent(
     name="nfsserver",
     version="1.0",
     short="NFS server",
-    long="Starts and stops the kernel's NFS server through systemd. Disable the system's own service "
-    "with\n'systemctl disable --now nfs-server'. To preserve client locks across a failover, set "
-    "nfs_shared_infodir,\nnfs_server_scope and nfs_no_notify, and use a group of Filesystem, nfsserver, "
-    "exportfs, IPaddr2 and nfsnotify.",
+    long="Starts and stops the kernel's NFS server through systemd. Disable the system's own service with\n"
+    "'systemctl disable --now nfs-server'. To preserve client locks across a failover, set nfs_shared_infodir,\n"
+    "nfs_server_scope and nfs_no_notify, and use a group of Filesystem, nfsserver, exportfs, IPaddr2 and\n"
+    "nfsnotify.",
     parameters=(
         Parameter(
             "nfs_shared_infodir",

@@ -134,11 +134,10 @@ AGENT = Agent(
     name="nginx",
     version="1.0",
     short="nginx web and proxy server",
-    long="Starts and stops an nginx server and monitors its main process. A monitor with OCF_CHECK_LEVEL 10 "
-    "also\nchecks the status page, level 20 checks another page, and level 30 runs a command. The "
-    "server can use the\ndistribution's configuration or a custom file. Disable the system's own "
-    "service with 'systemctl disable nginx'.\nA stop allows half of its timeout for current requests to "
-    "finish.",
+    long="Starts and stops an nginx server and monitors its main process. A monitor with OCF_CHECK_LEVEL 10 also\n"
+    "checks the status page, level 20 checks another page, and level 30 runs a command. The server can use the\n"
+    "distribution's configuration or a custom file. Disable the system's own service with\n"
+    "'systemctl disable nginx'. A stop allows half of its timeout for current requests to finish.",
     parameters=(
         Parameter(
             "configfile",
@@ -162,8 +161,8 @@ AGENT = Agent(
         Parameter(
             "status10url",
             "URL for check level 10",
-            "The page that monitors of level 10 request from the loopback address: a URL, or a path on "
-            "this server.\nDefaults to /nginx_status, for which stub_status must be configured.",
+            "The page that monitors of level 10 request from the loopback address: a URL, or a path on this server.\n"
+            "Defaults to /nginx_status, for which stub_status must be configured.",
             reloadable=True,
         ),
         Parameter(
@@ -191,9 +190,8 @@ AGENT = Agent(
         Parameter(
             "test20conffile",
             "Test definition file",
-            "A file that defines the test for check level 20, which keeps passwords out of the CIB. A "
-            "test consists of\nthe line 'test NAME', lines that begin with url, match, user and "
-            "password, and the line 'end'.",
+            "A file that defines the test for check level 20, which keeps passwords out of the CIB. A test consists\n"
+            "of the line 'test NAME', lines that begin with url, match, user and password, and the line 'end'.",
             reloadable=True,
         ),
         Parameter(

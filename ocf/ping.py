@@ -151,10 +151,10 @@ AGENT = Agent(
     name="ping",
     version="1.0",
     short="Connectivity of the node",
-    long="Each monitor pings all hosts in parallel and stores the number of reachable hosts, times the "
-    "multiplier, in\na node attribute. Use a location rule to keep resources on nodes that have "
-    "connectivity:\nlocation with-network web rule -inf: not_defined pingd or pingd lte 0\nRun this "
-    "resource as a clone, so that every node has the attribute.",
+    long="Each monitor pings all hosts in parallel and stores the number of reachable hosts, times the multiplier, in\n"
+    "a node attribute. Use a location rule to keep resources on nodes that have connectivity:\n"
+    "location with-network web rule -inf: not_defined pingd or pingd lte 0\n"
+    "Run this resource as a clone, so that every node has the attribute.",
     parameters=(
         Parameter(
             "pidfile",
@@ -165,8 +165,8 @@ AGENT = Agent(
         Parameter(
             "dampen",
             "Dampening interval",
-            "How long the cluster collects changes of the attribute from all nodes before it acts on "
-            "them.\nThe value is passed to attrd_updater.",
+            "How long the cluster collects changes of the attribute from all nodes before it acts on them.\n"
+            "The value is passed to attrd_updater.",
             default="5s",
             reloadable=True,
         ),
@@ -181,9 +181,8 @@ AGENT = Agent(
         Parameter(
             "host_list",
             "Hosts to ping",
-            "Space-separated host names and IPv4 or IPv6 addresses. A name is reachable if any of its "
-            "addresses replies.\nChoose several hosts on the network that the resources need, such as "
-            "routers.",
+            "Space-separated host names and IPv4 or IPv6 addresses. A name is reachable if any of its addresses\n"
+            "replies. Choose several hosts on the network that the resources need, such as routers.",
             required=True,
         ),
         Parameter(
@@ -211,8 +210,8 @@ AGENT = Agent(
         Parameter(
             "options",
             "Ping options",
-            "Use -I ADDRESS or -I INTERFACE (or -S) to select the source of the requests. Other ping(8) "
-            "and fping(8)\noptions are ignored, because the agent uses neither program.",
+            "Use -I ADDRESS or -I INTERFACE (or -S) to select the source of the requests. Other ping(8) and fping(8)\n"
+            "options are ignored, because the agent uses neither program.",
             default="",
         ),
         Parameter(

@@ -22,9 +22,8 @@ AGENT = Agent(
     name="remote",
     version="1.0",
     short="Connection to a remote node",
-    long="Adds a machine that runs pacekeeper-remoted to the cluster as a non-voting node, named after this "
-    "resource.\n'crm cluster add --remote NAME' creates the resource and the certificate that the "
-    "machine needs.",
+    long="Adds a machine that runs pacekeeper-remoted to the cluster as a non-voting node, named after this resource.\n"
+    "'crm cluster add --remote NAME' creates the resource and the certificate that the machine needs.",
     parameters=(
         Parameter("server", "Remote node address", "Host name or IP address. Defaults to the resource name."),
         Parameter("addr", "Remote node address", "An alias for server. It takes precedence if both are set."),
@@ -32,9 +31,8 @@ AGENT = Agent(
         Parameter(
             "reconnect_interval",
             "Delay between reconnection attempts",
-            "How long to wait before each attempt to reconnect after a failure. With 0, the cluster "
-            "retries immediately.\nIf that fails on all cluster nodes, it does not retry until you run "
-            "'crm resource cleanup'.",
+            "How long to wait before each attempt to reconnect after a failure. With 0, the cluster retries\n"
+            "immediately. If that fails on all cluster nodes, it does not retry until you run 'crm resource cleanup'.",
             default="0",
             reloadable=True,
         ),

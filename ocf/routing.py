@@ -107,23 +107,22 @@ AGENT = Agent(
     name="routing",
     version="1.0",
     short="Routes and policy routing rules",
-    long="Adds and removes routes and policy routing rules. The monitor restores missing entries, and fails "
-    "if it\ncannot. In a group, list this resource after the virtual IP addresses. It requires the ip "
-    "command.",
+    long="Adds and removes routes and policy routing rules. The monitor restores missing entries, and fails if it\n"
+    "cannot. In a group, list this resource after the virtual IP addresses. It requires the ip command.",
     parameters=(
         Parameter(
             "routes",
             "Routes",
-            "Semicolon-separated arguments for 'ip route add', such as: 10.1.0.0/16 via 192.0.2.1; "
-            "blackhole 10.2.0.0/16\nA route is inserted before equivalent routes unless it begins with "
-            "'add' or 'append'. For an IPv6 route\nthat contains no IPv6 address, write 'inet6' before "
-            "the destination.",
+            "Semicolon-separated arguments for 'ip route add', such as: 10.1.0.0/16 via 192.0.2.1; blackhole\n"
+            "10.2.0.0/16\n"
+            "A route is inserted before equivalent routes unless it begins with 'add' or 'append'. For an IPv6 route\n"
+            "that contains no IPv6 address, write 'inet6' before the destination.",
         ),
         Parameter(
             "rules",
             "Rules",
-            "Semicolon-separated arguments for 'ip rule add'. Each rule needs a preference, such "
-            "as:\nfrom 192.0.2.10 table 7 preference 100",
+            "Semicolon-separated arguments for 'ip rule add'. Each rule needs a preference, such as:\n"
+            "from 192.0.2.10 table 7 preference 100",
         ),
     ),
     actions=(

@@ -226,10 +226,10 @@ AGENT = Agent(
     name="track",
     version="1.0",
     short="Stores the result of a health check in a node attribute",
-    long="Each monitor checks a script, interface or process and sets a node attribute to 1 (healthy) or 0. "
-    "It can\nalso copy a number from a file to the attribute. Use a location rule to keep resources on "
-    "healthy nodes:\nlocation with-link web rule -inf: not_defined link or link ne 1\nRun this resource "
-    "as a clone, so that every node has the attribute. Each change is logged with its reason.",
+    long="Each monitor checks a script, interface or process and sets a node attribute to 1 (healthy) or 0. It can\n"
+    "also copy a number from a file to the attribute. Use a location rule to keep resources on healthy nodes:\n"
+    "location with-link web rule -inf: not_defined link or link ne 1\n"
+    "Run this resource as a clone, so that every node has the attribute. Each change is logged with its reason.",
     parameters=(
         Parameter("name", "Attribute name", "Name of the node attribute to set.", required=True, unique=True),
         Parameter(
@@ -268,8 +268,8 @@ AGENT = Agent(
         Parameter(
             "param_match",
             "How arguments match",
-            "With 'exact', all arguments must match. 'partial' allows additional arguments. 'initial' "
-            "also allows\nthe last configured argument to be a prefix.",
+            "With 'exact', all arguments must match. 'partial' allows additional arguments. 'initial' also allows\n"
+            "the last configured argument to be a prefix.",
         ),
         Parameter(
             "quorum",

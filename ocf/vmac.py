@@ -149,11 +149,11 @@ AGENT = Agent(
     name="vmac",
     version="1.0",
     short="Virtual MAC address",
-    long="Creates a macvlan interface with a fixed MAC address, for networks where hosts ignore gratuitous "
-    "ARP.\nVirtual IPs on this interface keep their MAC address after a failover. List them after this "
-    "resource in a\ngroup, with nic set to the interface's name. The start probes neighbouring hosts "
-    "from the MAC address and\nfails if a switch drops the frames. While the resource runs, the parent "
-    "interface answers ARP only for its\nown addresses. The agent requires the ip command.",
+    long="Creates a macvlan interface with a fixed MAC address, for networks where hosts ignore gratuitous ARP.\n"
+    "Virtual IPs on this interface keep their MAC address after a failover. List them after this resource in a\n"
+    "group, with nic set to the interface's name. The start probes neighbouring hosts from the MAC address and\n"
+    "fails if a switch drops the frames. While the resource runs, the parent interface answers ARP only for its\n"
+    "own addresses. The agent requires the ip command.",
     parameters=(
         Parameter("nic", "Parent interface", "The interface on which to create the macvlan interface.", required=True),
         Parameter("name", "Name", "Name of the macvlan interface to create.", required=True, unique=True),
@@ -173,8 +173,8 @@ AGENT = Agent(
         Parameter(
             "witnesses",
             "Hosts to probe",
-            "Space-separated IP addresses on the same link, preferably beyond the switch, for testing "
-            "the MAC address.\nDefaults to the gateways and the hosts in the neighbour cache.",
+            "Space-separated IP addresses on the same link, preferably beyond the switch, for testing the MAC\n"
+            "address. Defaults to the gateways and the hosts in the neighbour cache.",
         ),
     ),
     actions=(
