@@ -1,7 +1,4 @@
-"""A patch of the CIB as people read it: one line for each change, more for elements with others in them.
-
-Source: the form in which Pacemaker's tools print differences.
-"""
+"""Format a CIB patch as readable text, in the diff format of Pacemaker's tools."""
 
 from __future__ import annotations
 
@@ -11,11 +8,11 @@ from cib.patches.patch import Change, Create, Delete, Modify, Patch, read_fragme
 from cib.tree.xml import serialise_pretty
 
 FORMAT = 2
-"""The form of our patches, which the first line names."""
+"""The patch format version, which appears in the header."""
 
 
 def patch_lines(patch: Patch) -> Iterator[str]:
-    """Yield the lines: from which version to which, then the changes in their order."""
+    """Yield a header with the source and target versions, followed by the lines for each change."""
     if patch.source is not None and patch.source == patch.target:
         yield f"Diff: Local-only Change: {_dotted(patch.source)}"
     elif patch.source is not None and patch.target is not None:

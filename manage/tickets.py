@@ -1,4 +1,4 @@
-"""The tickets of a CIB: what they say, which constraints need them, and the requests that change them.
+"""Read ticket states and constraints from a CIB, and build the requests that change tickets.
 
 Source: Pacemaker's `ticket_state` elements in the status section.
 """
@@ -18,7 +18,7 @@ SWITCHES = {
     "standby": ("standby", "true"),
     "activate": ("standby", "false"),
 }
-"""Commands, and the attribute that each one sets."""
+"""The attribute and value that each ticket command sets."""
 
 
 class TicketAttributes:
@@ -32,17 +32,17 @@ class TicketAttributes:
 
     @property
     def granted(self) -> bool:
-        """Whether this site has it."""
+        """Whether the ticket is granted to this site."""
         return is_true(self.attributes.get("granted"))
 
     @property
     def standby(self) -> bool:
-        """Whether what depends on it is given up without the loss-policy."""
+        """Whether the ticket is in standby, which releases its resources without triggering the loss-policy."""
         return is_true(self.attributes.get("standby"))
 
     @property
     def last_granted(self) -> int | None:
-        """When it was granted last, in seconds since the epoch; None where that is not known."""
+        """The Unix time at which the ticket was last granted, or None if it is unknown."""
         return leading_integer(self.attributes.get(LAST_GRANTED))
 
 
@@ -73,16 +73,16 @@ def tickets(root: Element) -> dict[str, TicketAttributes]:
 
 
 def change(root: Element, name: str, wanted: dict[str, str], removed: list[str]) -> Request:
-    """Return the request that sets and removes attributes of a ticket, which may be new.
+    """Return the request that sets and removes attributes of a ticket, creating it if necessary.
 
-    The moment of granting is noted where a ticket was not granted before.
+    A newly granted ticket also gets a `last-granted` timestamp.
     """
     present = next(iter(states(root, name)), None)
     wanted = dict(wanted)
     if is_true(wanted.get("granted")) and not (present is not None and is_true(present.get("granted"))):
         wanted[LAST_GRANTED] = str(int(time.time()))
     if present is None or not any(present.get(attribute) is not None for attribute in removed):
-        # Merged into what is there: nobody else's change of another attribute is lost.
+        # Merge instead of replacing, to preserve concurrent changes to other attributes.
         status = new_element("status")
         add_element(add_element(status, "tickets"), "ticket_state", {"id": name, **wanted})
         return Request(op="modify", section="status", xml=to_line(status).encode())

@@ -1,4 +1,7 @@
-"""What the making of any element needs. Ids that a line does not name are kept from the previous version, or made."""
+"""Helpers for building XML from parsed objects: reference resolution and ID assignment.
+
+IDs that a line omits are reused from the object's previous version, or generated.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +20,14 @@ _WITHOUT_ID = frozenset(
 
 
 class OpenReference(Struct, frozen=True):
-    """A reference to something that was not there yet."""
+    """A reference to an element that may not have been defined yet."""
 
     reference: str
     tag: str
     subject: str
 
     def resolve(self, root: Element) -> str:
-        """The id that it means. Raises LanguageError where there is still nothing."""
+        """Return the ID of the referenced element. Raises LanguageError if it does not exist."""
         target = find_by_id(root, self.reference)
         for element in descendants(target) if target is not None else ():
             if element.tag == self.tag and element.get("id"):
@@ -35,29 +38,29 @@ class OpenReference(Struct, frozen=True):
 
 
 class Context(Struct):
-    """What building needs to know of the configuration around the object."""
+    """The surrounding configuration and ID state that are needed to build an object's XML."""
 
     root: Element
-    """The `configuration` element, where references lead."""
+    """The `configuration` element in which references are resolved."""
     has_id: Callable[[str], bool]
-    """Whether it has an id in use; those of an object that is about to be replaced don't count."""
+    """Returns whether the configuration uses an ID, ignoring the object that is being replaced."""
     open_references: list[OpenReference] | None = None
-    """Where a text is loaded: references to what may come later in it. None: all must be there."""
+    """Collects forward references during a bulk load. If None, every reference must resolve immediately."""
     given: set[str] = field(default_factory=set)
-    """The ids of what is being built."""
+    """The IDs assigned so far within the new object."""
     numbers: dict[str, int] = field(default_factory=dict)
-    """For each beginning of ids the number below which none is free."""
+    """The lowest numeric suffix that may still be free, for each ID prefix."""
 
     def is_used(self, identifier: str) -> bool:
-        """Whether nothing else can get this id."""
+        """Return whether the configuration or the new object already uses this ID."""
         return identifier in self.given or self.has_id(identifier)
 
     def free_id(self, wanted: str) -> str:
-        """That id, with a number behind it where it is in use."""
+        """Return `wanted`, with a numeric suffix if that ID is in use."""
         return self.numbered_id(wanted, 0) if self.is_used(wanted) else wanted
 
     def numbered_id(self, base: str, first: int) -> str:
-        """The first free id with a number from `first` on."""
+        """Return the first unused ID of the form `base-N`, where N is at least `first`."""
         number = max(first, self.numbers.get(base, 0))
         while self.is_used(f"{base}-{number}"):
             number += 1
@@ -72,12 +75,12 @@ class Context(Struct):
 
 
 def present(**values: str) -> dict[str, str]:
-    """Attributes that have a value; `_` in a name stands for a dash, a trailing one protects a Python keyword."""
+    """Return the non-empty arguments as XML attributes. A trailing `_` in a name is dropped; others become dashes."""
     return {name.rstrip("_").replace("_", "-"): value for name, value in values.items() if value}
 
 
 def resolve(reference: str, tag: str, subject: str, context: Context) -> str:
-    """The id that a reference means: of such an element itself, or of the first one inside the object named."""
+    """Resolve a reference to the ID of a `tag` element: the referenced element itself, or the first one inside it."""
     asked = OpenReference(reference, tag, subject)
     try:
         return asked.resolve(context.root)
@@ -121,7 +124,7 @@ def _key(element: Element) -> tuple[str, ...]:
 
 
 def assign_ids(element: Element, previous: Element | None, owner: str, context: Context) -> None:
-    """Give ids to all that lack one below an element: those of the previous version first, for the same thing."""
+    """Assign IDs to the descendants that lack one, reusing the IDs of matching elements in `previous`."""
     if element.get("id"):
         context.given.add(element.get("id", ""))
     former = [] if previous is None else children(previous)
@@ -146,7 +149,7 @@ def assign_ids(element: Element, previous: Element | None, owner: str, context: 
 
 
 def _keep_defaults(element: Element, previous: Element) -> None:
-    """Lines leave out what holds anyway; where it was written, it stays."""
+    """Preserve explicit default values from the previous XML, which crm syntax does not show."""
     if element.tag == "resource_set":
         for name in ("sequential", "require-all"):
             if name not in element.attrib and previous.get(name) == "true":

@@ -1,4 +1,4 @@
-"""The resources of colocations, orders and tickets: two members, or sets, from the items of a line."""
+"""Parse the resources, resource sets, scores and roles in constraint lines."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _FALSE = ("false", "no", "off", "0", "n")
 
 
 class TransformError(Exception):
-    """A line that the grammar accepts but that means nothing; where it is in the line."""
+    """A line is grammatical but semantically invalid. `start` and `end` locate the error."""
 
     def __init__(self, message: str, token: Token | None) -> None:
         super().__init__(message)
@@ -29,7 +29,7 @@ class TransformError(Exception):
 
 
 def score_text(token: Token, or_attribute: bool) -> str:
-    """The score of a word with its colon, as the CIB spells it. A node attribute's name where that is allowed."""
+    """Convert a `SCORE:` token to its CIB form. With `or_attribute`, also accept a node attribute name."""
     text = str(token).removesuffix(":")
     if match := _INFINITY.match(text):
         return f"{match.group(1)}INFINITY"
@@ -43,14 +43,14 @@ def score_text(token: Token, or_attribute: bool) -> str:
 
 
 def canonical_role(token: Token, text: str) -> str:
-    """The role as it is typed, when it is one. Raises TransformError."""
+    """Return `text` unchanged if it is a role name in any case. Raises TransformError otherwise."""
     if text.lower() not in (role.lower() for role in ROLES):
         raise TransformError(f"'{text}' is not a role ({', '.join(ROLES)}){did_you_mean(text, ROLES)}", token)
     return text
 
 
 def _mark(token: Token, text: str, known: tuple[str, ...], what: str) -> str:
-    """The role or action in the spelling of the CIB."""
+    """Return a role or action in the CIB's capitalisation. Raises TransformError if it is unknown."""
     for word in known:
         if word.lower() == text.lower():
             return word
@@ -58,7 +58,7 @@ def _mark(token: Token, text: str, known: tuple[str, ...], what: str) -> str:
 
 
 class ConstraintItems(Struct):
-    """What the items of a line amount to."""
+    """The resources, resource sets and options parsed from a constraint line."""
 
     sets: list[ResourceSet]
     options: dict[str, tuple[str, Token]]
@@ -67,7 +67,10 @@ class ConstraintItems(Struct):
 
 
 def read_items(tree: SyntaxTree, mark: str) -> ConstraintItems:
-    """Split items into sets: a change of the `mark`, or a bracket, begins a new one. Raises TransformError."""
+    """Group a constraint's resources into sets, splitting at brackets and at each change of role or action.
+
+    Raises TransformError.
+    """
     known, what = (ROLES, "a role") if mark == "role" else (ACTIONS, "an action")
     reading = ConstraintItems([], {}, [])
     run: list[ConstraintMember] = []
@@ -146,7 +149,7 @@ def _sets_of(
 
 
 def kind_text(token: Token) -> str:
-    """The kind of an order that a word with its colon means. Raises TransformError."""
+    """Convert a `KIND:` token or legacy score to an order constraint's kind. Raises TransformError."""
     text = str(token).removesuffix(":")
     for kind in KINDS:
         if kind.lower() == text.lower():

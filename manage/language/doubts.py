@@ -1,4 +1,4 @@
-"""What a line says that it may not mean: it is taken, and told."""
+"""Warn about probable mistakes in valid configuration lines, such as misspelt names."""
 
 from __future__ import annotations
 
@@ -15,16 +15,19 @@ from manage.language.pasted import false_quote
 _KEYWORDS = ("params", "meta", "op", "utilization", "operations", "op_params", "op_meta", "rule")
 
 _TO_FILL_IN = re.compile(r"<[^<>]*[^<>/]>$")
-"""How manuals write what every reader has another value for."""
+"""Matches a placeholder such as `<address>` that was copied from a manual."""
 
 _OPERATIONS = ("monitor", "start", "stop", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload",
                "reload-agent", "validate-all", "meta-data")  # fmt: skip
 
 
 def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
-    """What looks misspelt or forgotten. `is_typed`: the line is not complete yet."""
+    """Return warnings about probable typos and omissions in an object.
+
+    `is_typed` means the line is still incomplete.
+    """
     if isinstance(thing, Properties):
-        # The check at commit tells unknown properties of the cluster, whether they are near a known one or not.
+        # Unknown cluster properties are reported by the commit check instead.
         unknown = [] if thing.keyword == "property" else _unknown_names("meta attribute", thing)
         return unknown + _false_quotes(thing.keyword, ((pair.name, pair.value) for pair in thing.content.pairs))
     sets: list[AttributeSet] = []
@@ -56,7 +59,7 @@ def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
 
 
 def _false_quotes(identifier: str, values: Iterable[tuple[str, str | None]]) -> list[str]:
-    """Without the value, which may be a password."""
+    """Warn about typographic quotes in values. The message omits the value, which may be a password."""
     return [
         f"{sign} is a part of the value of {name} of '{identifier}': where a quotation mark is meant, write \""
         for name, value in values
@@ -65,7 +68,7 @@ def _false_quotes(identifier: str, values: Iterable[tuple[str, str | None]]) -> 
 
 
 def _unknown_operations(identifier: str, operations: Operations) -> list[str]:
-    """Operations that are nearly those of the cluster. Others may be an agent's own."""
+    """Warn about operation names that resemble standard ones. Other names may be specific to the agent."""
     return [
         f"'{name}' of '{identifier}' is no operation of the cluster; did you mean '{close[0]}'?"
         for name in (operation.name for operation in operations.operations)
@@ -74,7 +77,7 @@ def _unknown_operations(identifier: str, operations: Operations) -> list[str]:
 
 
 def _unwatched(identifier: str, operations: Operations) -> list[str]:
-    """A resource whose monitors have no interval is looked at when the cluster starts, and never again."""
+    """Warn if none of a resource's monitors has an interval, so that the resource is only probed."""
     intervals = [dict(each.attributes).get("interval", "") for each in operations.operations if each.name == "monitor"]
     if not intervals or any(interval.strip("0sm") for interval in intervals):
         return []
@@ -82,7 +85,7 @@ def _unwatched(identifier: str, operations: Operations) -> list[str]:
 
 
 def _unknown_meta(identifier: str, content: AttributeSet) -> list[str]:
-    """Meta attributes that are nearly those of the cluster. Others may be there for an agent or a tool."""
+    """Warn about meta attributes that resemble standard ones. Other names may be meant for an agent or tool."""
     told = []
     for pair in content.pairs:
         close = get_close_matches(pair.name, known, n=1, cutoff=0.85) if pair.name not in known else []
@@ -93,7 +96,7 @@ def _unknown_meta(identifier: str, content: AttributeSet) -> list[str]:
 
 
 def _unknown_names(kind: str, thing: Properties) -> list[str]:
-    """Names that are nearly those of options. Others may be somebody's own, for tools that read them."""
+    """Warn about defaults whose names resemble standard options. Other names may be meant for custom tools."""
     settings = {"rsc_defaults": RESOURCE_META, "op_defaults": OPERATION_ATTRIBUTES}.get(thing.keyword, ())
     known = [setting.name for setting in settings]
     told = []

@@ -1,7 +1,7 @@
-"""The tables of the grammar, made with Lark and kept between runs: making them takes longer than most commands.
+"""Cache the parser tables on disk, because generating them with Lark takes longer than most commands.
 
-They are read only where they belong to the user who runs the shell and
-nobody else can write them; anything unfit is made anew.
+A cache file is used only if the current user owns it and no other user can write to it. Otherwise the tables are
+regenerated.
 """
 
 from __future__ import annotations
@@ -24,17 +24,17 @@ else:
     table_maker = on_demand("manage.language.table_maker")
 
 _FORM = 1
-"""Counts the forms that the kept tables have had."""
+"""The version of the cache format."""
 kept_in: list[str] = []
 
 
 def keep_tables_in(directory: str) -> None:
-    """Let the grammar's tables be kept in a directory of the user's: making them takes longer than most commands."""
+    """Set the user's directory in which the parser tables are cached."""
     kept_in[:] = [directory]
 
 
 def load_tables(grammar: str, starts: tuple[str, ...], cache: str = "") -> Tables:
-    """Return the tables of a grammar; from a directory of the user's where they are kept, if there is one."""
+    """Return a grammar's parser tables, from the `cache` directory if possible."""
     path = os.path.join(cache, _file_name(grammar)) if cache else ""
     if path and _is_trusted(path):
         try:
@@ -51,12 +51,12 @@ def load_tables(grammar: str, starts: tuple[str, ...], cache: str = "") -> Table
 
 
 def _file_name(grammar: str) -> str:
-    """Named by what the form of the tables depends on."""
+    """Return a cache file name that depends on the format, the grammar and the Python version."""
     return f"grammar-{_FORM}-{zlib.crc32(grammar.encode()):08x}-{sys.version_info[0]}{sys.version_info[1]}.bin"
 
 
 def _is_trusted(path: str) -> bool:
-    """A plain file of this user in a directory of this user, which nobody else can write."""
+    """Return whether the path is a regular file, and it and its directory are owned and writable only by this user."""
     try:
         states = [os.lstat(place) for place in (path, os.path.dirname(path))]
     except OSError:
@@ -66,7 +66,7 @@ def _is_trusted(path: str) -> bool:
 
 
 def _keep(data: bytes, path: str) -> None:
-    """Write the tables for the next run; that it cannot be done costs only time."""
+    """Write the cache file. Errors are ignored, because they only slow down the next run."""
     temporary = f"{path}.{os.getpid()}"
     try:
         make_directory(os.path.dirname(path), 0o700)

@@ -1,6 +1,6 @@
-"""The words that configuration lines begin with, and how each kind is written.
+"""The keywords that start configuration lines, with their usage and examples.
 
-Imports nothing: the shell asks at each line whether it is one.
+This module imports nothing, because the shell consults it for every line.
 """
 
 USAGES = {
@@ -40,13 +40,13 @@ USAGES = {
     "monitor": ("monitor RESOURCE[:ROLE] INTERVAL[:TIMEOUT]", "monitor web 10s:20s"),
     "xml": ("xml '<element …>'", "xml '<primitive id=\"d\" class=\"ocf\" provider=\"heartbeat\" type=\"Dummy\"/>'"),
 }  # fmt: skip
-"""Keyword: its usage and an example."""
+"""The usage line and an example for each keyword."""
 
 KEYWORDS = tuple(word for word in USAGES if word != "xml")
 """The start symbols of the grammar."""
 
 OTHER_WORDS = {"resource": "primitive", "ms": "clone", "master": "clone", "collocation": "colocation"}
-"""Other words that begin a line, and whose grammar they share."""
+"""Keyword aliases, each with the keyword whose grammar it shares."""
 
 OBJECT_WORDS = (*KEYWORDS, *OTHER_WORDS, "xml")
 """Everything that a configuration line can begin with."""
@@ -64,7 +64,7 @@ SECRETS = (
 
 
 def usage_of(keyword: str) -> str:
-    """A page for a kind of line."""
+    """Return the usage text and example for a configuration keyword."""
     usage, example = USAGES[OTHER_WORDS.get(keyword, keyword)]
     page = f"Usage: {usage}\n\nExample: crm configure {example}\n"
     return page + (SECRETS if "params" in usage else "")

@@ -1,6 +1,6 @@
-"""What a configuration line says, typed. Texts are kept as they stand in the line or in the CIB.
+"""Typed representations of parsed configuration lines. Values keep their original spelling.
 
-An empty `id` of a set, rule or operation means that the line did not name one; `build` then makes it.
+An empty `id` on a set, rule or operation means that the line gave none. `build` then generates one.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ class Pair(Struct, frozen=True):
 
 
 class AttributeExpression(Struct, frozen=True):
-    """`site eq north`, `defined pingd`."""
+    """A rule expression that tests a node attribute, such as `site eq north` or `defined pingd`."""
 
     operation: str
     attribute: str
@@ -33,7 +33,7 @@ class AttributeExpression(Struct, frozen=True):
 
 
 class DateExpression(Struct, frozen=True):
-    """`date lt …`, `date in …`, `date spec …`. `spans` are the duration's or the specification's fields."""
+    """A date expression in a rule. `spans` holds the fields of its duration or date specification."""
 
     operation: str
     start: str = ""
@@ -47,7 +47,7 @@ Expression = AttributeExpression | DateExpression
 
 
 class Rule(Struct, frozen=True):
-    """Conditions; `reference` alone when the rule is one of another object. `score` may name a node attribute."""
+    """A rule with its expressions and score, or only a `reference` to a rule defined elsewhere."""
 
     id: str = ""
     reference: str = ""
@@ -59,7 +59,7 @@ class Rule(Struct, frozen=True):
 
 
 class AttributeSet(Struct, frozen=True):
-    """A set of name/value pairs. `keyword` is what introduces it in a line."""
+    """A set of name/value pairs, introduced by a `keyword` such as `params` or `meta`."""
 
     keyword: str
     id: str = ""
@@ -87,7 +87,7 @@ class Operations(Struct, frozen=True):
 
 
 class AgentSpec(Struct, frozen=True):
-    """class[:provider]:type. All empty where a template stands for it."""
+    """An agent name, split into class, provider and type."""
 
     standard: str
     provider: str
@@ -116,7 +116,7 @@ class Container(Struct, frozen=True):
 
 
 class BundleSection(Struct, frozen=True):
-    """A bundle's runtime, network or storage, or a mapping in these: all its attributes in order, a named id too."""
+    """A bundle's runtime, network or storage section, or a mapping inside one, with its attributes in order."""
 
     tag: str
     options: tuple[tuple[str, str], ...]
@@ -124,7 +124,7 @@ class BundleSection(Struct, frozen=True):
 
 
 class Bundle(Struct, frozen=True):
-    """A container image with what runs in it."""
+    """A bundle: container settings and the optional primitive that runs inside the containers."""
 
     id: str
     sections: tuple[BundleSection, ...]
@@ -140,7 +140,7 @@ class ConstraintMember(Struct, frozen=True):
 
 
 class ResourceSet(Struct, frozen=True):
-    """A resource set. `mark` is the role or action of all members; empty texts are absent attributes."""
+    """A resource set. `mark` is the role or action of all members. An empty string means an unset attribute."""
 
     members: tuple[str, ...]
     mark: str = ""
@@ -150,13 +150,13 @@ class ResourceSet(Struct, frozen=True):
 
 
 class Constraint(Struct, frozen=True):
-    """What all kinds of constraints have."""
+    """The base class of all constraint types."""
 
     id: str
 
     @property
     def named(self) -> list[str]:
-        """The resources, tags and templates that it names. Abstract: each kind says it."""
+        """The IDs of the resources, tags and templates that the constraint refers to."""
         raise NotImplementedError
 
 
@@ -165,7 +165,10 @@ def _in_sets(sets: tuple[ResourceSet, ...]) -> list[str]:
 
 
 class Location(Constraint, frozen=True):
-    """Exactly one of `resource`, `pattern`, `sets`; either `node` with `score`, or `rules`."""
+    """A location constraint.
+
+    It has one of `resource`, `pattern` or `sets`, and either `node` and `score`, or `rules`.
+    """
 
     resource: str = ""
     pattern: str = ""
@@ -182,7 +185,7 @@ class Location(Constraint, frozen=True):
 
 
 class Colocation(Constraint, frozen=True):
-    """Two members, or sets."""
+    """A colocation constraint between two resources or between resource sets."""
 
     score: str
     members: tuple[ConstraintMember, ...] = ()
@@ -195,7 +198,7 @@ class Colocation(Constraint, frozen=True):
 
 
 class Order(Constraint, frozen=True):
-    """Two members, or sets. `kind` empty: not written."""
+    """An order constraint between two resources or between resource sets. `kind` is empty if unspecified."""
 
     kind: str = ""
     members: tuple[ConstraintMember, ...] = ()
@@ -233,7 +236,7 @@ class Properties(Struct, frozen=True):
 
 
 class FencingLevel(Struct, frozen=True):
-    """One level for one target. `target_kind`: node, pattern, attr, or empty for every node."""
+    """A fencing level for one target. `target_kind` is `node`, `pattern`, `attr`, or empty for all nodes."""
 
     target_kind: str
     target: str
@@ -243,7 +246,7 @@ class FencingLevel(Struct, frozen=True):
 
 
 def series_of(target_kind: str, target: str) -> str:
-    """What levels are counted by: those of one attribute are numbered through, whatever its value."""
+    """Return the key under which fencing levels are numbered. All values of one node attribute share a sequence."""
     return target.partition("=")[0] if target_kind == "attr" else target
 
 
@@ -255,7 +258,7 @@ class FencingTopology(Struct, frozen=True):
 
 
 class Permission(Struct, frozen=True):
-    """One permission of a role; `spec` is what the line says: ref:, type:, attr:, xpath: or a shortcut."""
+    """An ACL permission: read, write or deny access to an XPath, an object ID or an object type."""
 
     access: str
     xpath: str = ""
@@ -267,7 +270,7 @@ class Permission(Struct, frozen=True):
 
 
 class Role(Struct, frozen=True):
-    """An access list's role."""
+    """An ACL role with its permissions."""
 
     id: str
     permissions: tuple[Permission, ...]
@@ -275,7 +278,7 @@ class Role(Struct, frozen=True):
 
 
 class AclTarget(Struct, frozen=True):
-    """Who has which roles; `keyword` is acl_target or acl_group."""
+    """The assignment of ACL roles to a user (`acl_target`) or group (`acl_group`)."""
 
     keyword: str
     id: str
@@ -283,7 +286,7 @@ class AclTarget(Struct, frozen=True):
 
 
 class User(Struct, frozen=True):
-    """Who may do what as clusters before pacemaker-2.0 say it: roles, or permissions of his own."""
+    """An ACL user in the syntax before schema pacemaker-2.0, with either roles or direct permissions."""
 
     id: str
     roles: tuple[str, ...] = ()
@@ -308,7 +311,7 @@ class Recipient(Struct, frozen=True):
 
 
 class Select(Struct, frozen=True):
-    """What an alert is called for; `names` belong to the kind `attributes`."""
+    """The event types that trigger an alert. The type `attributes` also lists attribute names."""
 
     kinds: tuple[tuple[str, tuple[str, ...]], ...]
 
@@ -340,7 +343,7 @@ class RawXml(Struct, frozen=True):
 
 
 class Monitor(Struct, frozen=True):
-    """`monitor`: a recurring operation for a resource that is there already."""
+    """A `monitor` line, which adds a recurring monitor to an existing resource."""
 
     id: str
     role: str

@@ -1,4 +1,4 @@
-"""The words NAME=VALUE, which are the same in every kind of set: what they say, and which ones a line can say."""
+"""Validate the NAME=VALUE pairs of attribute sets."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from manage.language.terminals import KEYWORDS
 _FLAG = re.compile(r"[A-Za-z_][\w.\-]*$")
 _KEYWORDS = frozenset(word for words in KEYWORDS.values() for word in words)
 _NODE_HEALTH = "#health"
-"""What names of node attributes may begin with. Any other `#` begins a remark."""
+"""The only allowed prefix with `#` for a node attribute name. Any other `#` starts a comment."""
 
 
 def last_of_each(pairs: Iterable[Pair]) -> tuple[Pair, ...]:
-    """The pairs without those whose name stands again further on: the last value counts, in the place of the first."""
+    """Remove duplicate names, keeping the last value at the position of the first."""
     found: dict[tuple[str, str], Pair] = {}
     for pair in pairs:
         found[(pair.name, pair.reference)] = pair
@@ -27,10 +27,10 @@ def last_of_each(pairs: Iterable[Pair]) -> tuple[Pair, ...]:
 
 
 def fault_of(keyword: str, pair: Pair, before: Pair | None) -> str:
-    """Why a pair can't stand in a set of this keyword, behind the pair `before`; empty where it can.
+    """Return why a pair is invalid after `before` in a `keyword` set, or an empty string.
 
-    A name alone is one of the switches that some agents have as parameters (`verbose`). Two in a row, or one behind
-    `NAME=`, are words that belong together otherwise: a remark, or a value with a space before it.
+    A bare name is allowed as an agent flag such as `verbose`. It is rejected after another bare name or after `NAME=`,
+    where it is probably a comment or a value with a stray space.
     """
     if pair.reference:
         return ""
@@ -47,14 +47,14 @@ def fault_of(keyword: str, pair: Pair, before: Pair | None) -> str:
 
 
 def _can_lack_value(keyword: str, name: str) -> bool:
-    """Outside of parameters a name alone does nothing; configurations have some that once had a value."""
+    """Return whether a name may appear without a value: any parameter, or a known option, as found in existing CIBs."""
     if keyword == "property":
         return name in OPTION_BY_NAME
     return keyword == "params" or (keyword in ("meta", "rsc_defaults") and name in META_BY_NAME)
 
 
 def can_be_written(keyword: str, pairs: tuple[Pair, ...]) -> bool:
-    """Whether a line with these pairs is read as these pairs."""
+    """Return whether the pairs survive a round trip through crm syntax."""
     if last_of_each(pairs) != pairs or any("=" in pair.name or pair.name.startswith(("$", "@")) for pair in pairs):
         return False
     if any(pair.value is None and pair.name.lower() in _KEYWORDS for pair in pairs):

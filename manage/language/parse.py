@@ -1,4 +1,4 @@
-"""From a line to the object that it describes; the same grammar completes lines and explains errors."""
+"""Parse crm configuration lines into objects. The same grammar drives completion and error messages."""
 
 from __future__ import annotations
 
@@ -28,16 +28,16 @@ def _tables() -> Tables:
 
 
 class Expectation(Struct, frozen=True):
-    """What the grammar accepts at a place of a line."""
+    """The terminals that the grammar accepts at one position in a line, for completion."""
 
     keyword: str
     terminals: tuple[str, ...]
     words: tuple[str, ...]
-    """Words before the place, without the keyword."""
+    """The words before that position, excluding the keyword."""
 
 
 def parse_line(line: str) -> ConfigurationObject:
-    """The object that a configuration line describes. Raises LanguageError with the place of the fault."""
+    """Parse a configuration line into an object. Raises LanguageError with the position of the error."""
     try:
         words = split_words(line)
     except UnbalancedQuote as error:
@@ -46,7 +46,7 @@ def parse_line(line: str) -> ConfigurationObject:
 
 
 def parse_words(words: list[Word], line: str) -> ConfigurationObject:
-    """As `parse_line`, for a line that was split already."""
+    """Parse a configuration line that has already been split into words. Raises LanguageError."""
     if not words:
         raise LanguageError("", "the line is empty", syntax=True)
     head = words[0].text.lower()
@@ -95,7 +95,7 @@ def _feed(parser: Parser, keyword: str, word: Word, following: str, line: str) -
 
 
 def _refuse_gap(words: list[Word], keyword: str, line: str) -> None:
-    """Manuals write `<instance number>` for what is to be filled in. What follows such a word is not the fault."""
+    """Report a placeholder such as `<instance number>` as the error, instead of the word that follows it."""
     for word in words:
         if "<" in word.text and ">" not in word.text.partition("<")[2]:
             message = f"'{word.text}' begins a place that is to be filled in: put a real value there"
@@ -103,7 +103,7 @@ def _refuse_gap(words: list[Word], keyword: str, line: str) -> None:
 
 
 def _refuse_false_quote(words: list[Word], keyword: str, line: str) -> None:
-    """A value with blanks falls apart between such signs. What follows is not the fault."""
+    """Report an opening typographic quote as the error, instead of the later word that failed to parse."""
     for word in words:
         value = word.text.partition("=")[2]
         if not word.quoted and (sign := false_quote(value)) and not false_quote(value.removeprefix(sign)):
@@ -142,7 +142,7 @@ def _raw_xml(words: list[Word], line: str) -> RawXml:
 
 
 def expectation(words: list[Word]) -> Expectation | None:
-    """What may follow these words (the keyword first); None where the words before are no valid beginning."""
+    """Return the terminals that may follow a partial line, or None if the line is already invalid."""
     if not words:
         return None
     head = words[0].text.lower()

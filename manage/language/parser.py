@@ -1,6 +1,6 @@
-"""An LALR parser that is fed word by word, and can tell at any time which words may follow.
+"""An incremental LALR parser that can report at any point which terminals may follow.
 
-It works with the tables that `grammar_tables` has made of a grammar.
+It runs on the tables from `grammar_tables`.
 """
 
 from __future__ import annotations
@@ -8,39 +8,41 @@ from __future__ import annotations
 from manage.language.syntax_tree import SyntaxTree, Token
 
 END = "$END"
-"""Stands for the end of a line."""
+"""The terminal that represents the end of a line."""
 
 Rule = tuple[str, str, int, bool]
-"""The symbol that it makes; its name in the tree; of how many parts; whether a single child stands for the whole."""
+"""A grammar rule: its symbol, its tree node name, its length, and whether a single child replaces the node."""
 Tables = tuple[tuple[dict[str, int], ...], tuple[Rule, ...], dict[str, int], dict[str, int]]
-"""By state and symbol what follows: a state (from 0), or below 0 the rule that is complete (-1: the first); the rules;
-by start symbol the first state, and the last one."""
+"""The action table, the rules, and the initial and final state of each start symbol.
+
+An action N >= 0 shifts to state N. A negative action reduces by rule -1 - N.
+"""
 
 
 class UnexpectedWord(Exception):
-    """A word that can't stand where it was fed; the parser is as before."""
+    """A word is not valid at the current position. The parser's state is unchanged."""
 
 
 class Parser:
-    """Reads one line that has to be what a start symbol of the grammar says."""
+    """Parses one line, word by word, for a given start symbol."""
 
     def __init__(self, tables: Tables, start: str) -> None:
         self._follow, self._rules, first, last = tables
         self._states = [first[start]]
         self._last = last[start]
         self._found: list[list[Token | SyntaxTree]] = []
-        """By state but the first what its symbol amounts to: one thing, or several that are parts of what is around."""
+        """The value stack. An entry has several items if its rule is inlined into the parent."""
 
     def choices(self) -> list[str]:
-        """Return the terminals for which the present state has an action, some of which may lead nowhere."""
+        """Return the terminals that have an action in the current state. Some may still fail after a reduction."""
         return [name for name in self._follow[self._states[-1]] if name.isupper() or name == END]
 
     def accepts(self) -> list[str]:
-        """Return the terminals that can really follow, by name."""
+        """Return the sorted names of exactly the terminals that are valid next."""
         return sorted(name for name in self.choices() if self._leads_on(name))
 
     def feed(self, token: Token) -> None:
-        """Take the next word. Raises UnexpectedWord."""
+        """Consume the next token. Raises UnexpectedWord."""
         if not self._leads_on(token.type):
             raise UnexpectedWord
         self._reduce(token.type)
@@ -48,7 +50,7 @@ class Parser:
         self._found.append([token])
 
     def end(self) -> SyntaxTree:
-        """Return the tree of the whole line. Raises UnexpectedWord where it can't end here."""
+        """Return the line's syntax tree. Raises UnexpectedWord if the line is incomplete."""
         if not self._leads_on(END):
             raise UnexpectedWord
         self._reduce(END)
@@ -57,7 +59,7 @@ class Parser:
         return tree
 
     def _leads_on(self, terminal: str) -> bool:
-        """Say whether a terminal can be taken after all rules that it completes."""
+        """Return whether a terminal would be accepted, by simulating the reductions that it triggers."""
         states = self._states[:]
         while (following := self._follow[states[-1]].get(terminal)) is not None and following < 0:
             symbol, _, size, _ = self._rules[-1 - following]
@@ -69,7 +71,7 @@ class Parser:
         return following is not None and terminal != END
 
     def _reduce(self, terminal: str) -> None:
-        """Put together what a terminal completes."""
+        """Perform all reductions that the lookahead terminal triggers."""
         while (following := self._follow[self._states[-1]][terminal]) < 0:
             symbol, name, size, is_transparent = self._rules[-1 - following]
             children: list[Token | SyntaxTree] = []

@@ -1,4 +1,4 @@
-"""What comes along when lines are copied from a web page, a PDF or somebody's terminal."""
+"""Detect copy-and-paste artefacts: shell prompts, other languages' comments and typographic quotes."""
 
 import re
 
@@ -8,7 +8,7 @@ _OTHER_QUOTES = re.compile("^[\u2018-\u201f\u00ab\u00bb\u2033]|[\u201c-\u201f\u0
 
 
 def why_not_first(word: str) -> str:
-    """What is in the way at the beginning of a line, to stand behind a refusal; empty: nothing of that kind."""
+    """Return an error suffix if a line starts with a prompt or a foreign comment marker, otherwise an empty string."""
     if begins_other_remark(word):
         return ": a remark begins with #"
     if _PROMPT.fullmatch(word):
@@ -17,11 +17,11 @@ def why_not_first(word: str) -> str:
 
 
 def begins_other_remark(word: str) -> bool:
-    """Whether remarks begin so in other languages."""
+    """Return whether a word starts with another language's comment marker, such as `//`."""
     return word.startswith(_OTHER_REMARKS)
 
 
 def false_quote(value: str) -> str:
-    """The sign around a value that looks like a quotation mark and is none here; empty: there is no such sign."""
+    """Return the typographic quote or HTML quote entity in a value, or an empty string."""
     found = _OTHER_QUOTES.search(value)
     return "" if found is None else found[0]

@@ -1,4 +1,4 @@
-"""What the reading of any element needs. One that the language has no words for is shown as XML."""
+"""Check whether an XML element can be expressed in crm syntax. Other elements are shown as raw XML."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ from manage.language.constraint_items import (
 
 
 class NotExpressible(Exception):
-    """An element that has no form as a line."""
+    """An XML element cannot be expressed in crm syntax."""
 
 
 _MAY_BE_EMPTY = (("nvpair", "value"), ("expression", "value"))
-"""What a line says in quotes. Other attributes are left out where they are empty."""
+"""The attributes for which crm syntax can express an empty value."""
 
 
 def check_values(element: Element) -> None:
-    """Refuse what no line can say, whatever its kind."""
+    """Raise NotExpressible for empty or multi-line values, and for references that also have content."""
     for each in descendants(element):
         if "id-ref" in each.attrib and ("id" in each.attrib or children(each)):
             raise NotExpressible(f"{tag_of(each)} that refers to another and is one itself")
@@ -27,7 +27,7 @@ def check_values(element: Element) -> None:
 
 
 def only(element: Element, *names: str, tags: tuple[str, ...] = ()) -> None:
-    """Refuse attributes and children that the language does not know."""
+    """Raise NotExpressible if an element has text, or any attribute or child that is not listed."""
     for name in element.keys():  # noqa: SIM118 - an element iterates over its children
         if name not in names:
             raise NotExpressible(f"{tag_of(element)}@{name}")
@@ -39,6 +39,6 @@ def only(element: Element, *names: str, tags: tuple[str, ...] = ()) -> None:
 
 
 def check_role(element: Element) -> None:
-    """Refuse a role that there is not."""
+    """Raise NotExpressible if an element has an unknown role."""
     if element.get("role", ROLES[0]).lower() not in (role.lower() for role in ROLES):
         raise NotExpressible("a role that there is not")

@@ -1,10 +1,10 @@
-"""Text with one command a line."""
+"""Split a crm script into logical lines, joining backslash continuations."""
 
 from __future__ import annotations
 
 
 def logical_lines(text: str) -> list[tuple[int, str]]:
-    """Lines with their numbers; a backslash at the end continues a line. Empty lines are left out."""
+    """Return (line number, text) for each non-empty logical line. A trailing backslash continues a line."""
     found: list[tuple[int, str]] = []
     held, number = "", 0
     for count, line in enumerate(text.splitlines(), 1):
@@ -21,7 +21,7 @@ def logical_lines(text: str) -> list[tuple[int, str]]:
 
 
 def line_at(text: str, number: int, place: int) -> int:
-    """The number of the line in which a character stands, by its place in the logical line that begins at `number`."""
+    """Return the physical line number of offset `place` in the logical line that starts at line `number`."""
     for line in text.splitlines()[number - 1 :]:
         length = len(line.rstrip())
         if place < length or not line.rstrip().endswith("\\"):

@@ -9,12 +9,12 @@ __all__ = ["MASK", "PATTERNS", "is_masked", "is_secret", "masked_text", "shown",
 
 
 def shown(name: str, value: str, patterns: tuple[str, ...] = PATTERNS) -> str:
-    """What is shown of a value. Every way out of a configuration goes through this: lines, JSON, XML, reports."""
+    """Return a value for display, masked if it is secret. All output formats must use this function."""
     return MASK if is_masked(name, value, patterns) else value
 
 
 def without_secrets(element: Element, patterns: tuple[str, ...] = PATTERNS) -> Element:
-    """A copy of an element, or of a whole document, as it is shown."""
+    """Return a copy of an element or document with its secret values masked."""
     copy = clone(element)
     for pair in descendants(copy):
         if pair.tag == "nvpair" and "value" in pair.attrib:

@@ -1,4 +1,4 @@
-"""What the parser makes of a line: a tree with its words as leaves."""
+"""The syntax tree and token types that the parser produces."""
 
 from __future__ import annotations
 
@@ -6,12 +6,11 @@ import msgspec
 
 
 class Token(str):
-    """A word of a line, with the terminal of the grammar that it stands for and its columns (from 0)."""
+    """A word with its grammar terminal and its zero-based columns in the line."""
 
     __slots__ = ("end_pos", "start_pos", "type")
 
     def __new__(cls, type_: str, text: str, start_pos: int, end_pos: int) -> Token:
-        """Return the word."""
         token = super().__new__(cls, text)
         token.type = type_
         token.start_pos = start_pos
@@ -24,7 +23,7 @@ class Token(str):
 
 
 class SyntaxTree(msgspec.Struct, eq=False):
-    """What a rule of the grammar was found to be made of. `data`: the rule's name, or that of the alternative."""
+    """A node of the syntax tree. `data` is the name or alias of the grammar rule that matched."""
 
     data: str
     children: list[Token | SyntaxTree]

@@ -1,4 +1,4 @@
-"""Makes the tables of a grammar, with Lark. `grammar_tables` loads this where none are kept."""
+"""Generate LALR parser tables with Lark. This module is imported only if no cached tables exist."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from manage.language.parser import Rule, Tables
 
 
 def make_tables(grammar: str, starts: tuple[str, ...]) -> Tables:
-    """Let Lark find out what can follow what."""
+    """Compile a grammar with Lark and return its LALR tables as plain data."""
 
     class NoLexer(Lexer):
-        """Terminals are told apart in `terminals`, so that the grammar defines none."""
+        """A dummy lexer. The `terminals` module classifies words, so the grammar defines no token patterns."""
 
         __future_interface__ = True
 

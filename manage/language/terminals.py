@@ -1,6 +1,6 @@
-"""What kinds of word there are: how each is recognised and what it is called in an error message.
+"""The grammar's terminals: how each is recognised, and its label in error messages.
 
-The order of the table is the order of preference among the terminals that the grammar accepts at a place.
+If a word matches several acceptable terminals, the first one in the table wins.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ KEYWORDS = {
     "SELECT_KIND": ("nodes", "fencing", "resources"),
     "TO": ("to",),
 }
-"""Terminals that are one of a few words, in any case of letters."""
+"""The terminals that match fixed words, case-insensitively."""
 
 DATE_FIELDS = ("hours", "monthdays", "weekdays", "yearsdays", "yeardays", "months", "weeks", "years", "weekyears",
                "moon", "days", "minutes", "seconds")  # fmt: skip
@@ -46,18 +46,18 @@ PERMISSION_WORDS = ("xpath", "ref", "type", "tag", "attr", "attribute", "meta", 
 
 _BRACKETS = frozenset("(){}[]")
 _STRAY = ("#", "=")
-"""What begins a remark behind a line, or a value with a space before it."""
+"""Prefixes that indicate a trailing comment, or a stray space before `=`."""
 
 
 class Terminal(Struct, frozen=True):
-    """A kind of word: its name in the grammar, the test, and its name for people."""
+    """A grammar terminal, with its matching function and its label for error messages."""
 
     name: str
     matches: Callable[[str, str], bool]
-    """Given the word and the next word (empty at the end of the line)."""
+    """Tests a word. The second argument is the next word, or empty at the end of the line."""
     label: str
     words: tuple[str, ...] = ()
-    """The literal words, where there are few: for completion and for suggestions."""
+    """The terminal's literal words, if any, for completion and suggestions."""
 
 
 def _setting(*names: str) -> Callable[[str, str], bool]:
@@ -106,7 +106,7 @@ def _span(word: str, following: str) -> bool:
 
 
 def _set_id(word: str, following: str) -> bool:
-    """Guides write the usual names without their colon, which crmsh takes. Other words may be misspelt options."""
+    """Match a set ID. As in crmsh, common IDs may omit the colon; other bare words may be misspelt options."""
     is_usual = _plain(word, following) and word.endswith(("-options", "_options", "-defaults"))
     return _colon(word, following) or (is_usual and (_is_pair(following) or following.lower() == "rule"))
 
@@ -180,7 +180,7 @@ _ORDER = {terminal.name: place for place, terminal in enumerate(TERMINALS)}
 
 
 def classify(word: str, following: str, accepted: list[str]) -> Terminal | None:
-    """The kind of a word among the accepted ones, or None."""
+    """Return the first accepted terminal that matches a word, or None."""
     for name in sorted((name for name in accepted if name in _ORDER), key=_ORDER.__getitem__):
         terminal = BY_NAME[name]
         if terminal.matches(word, following):
@@ -189,11 +189,11 @@ def classify(word: str, following: str, accepted: list[str]) -> Terminal | None:
 
 
 def labels(accepted: list[str]) -> list[str]:
-    """What is accepted, in words, without repetition."""
+    """Return the distinct display labels of the accepted terminals."""
     names = sorted((name for name in accepted if name in _ORDER), key=_ORDER.__getitem__)
     return list(dict.fromkeys(BY_NAME[name].label for name in names))
 
 
 def literals(accepted: list[str]) -> list[str]:
-    """The literal words among what is accepted."""
+    """Return the literal words of the accepted terminals."""
     return list(dict.fromkeys(word for name in accepted if name in _ORDER for word in BY_NAME[name].words))

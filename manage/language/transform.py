@@ -1,4 +1,4 @@
-"""What the words of a parse tree say; `kinds` makes objects of them."""
+"""Helpers that extract tokens and values from a syntax tree."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ XML_NAME = re.compile(r"[A-Za-z_][\w.\-]*$")
 
 
 def tokens_of(tree: SyntaxTree, name: str = "") -> list[Token]:
-    """Its own words; with `name` those of that terminal."""
+    """Return a tree's direct tokens, optionally only those of the terminal `name`."""
     return [child for child in tree.children if isinstance(child, Token) and name in ("", child.type)]
 
 
 def branches_of(tree: SyntaxTree) -> list[SyntaxTree]:
-    """Its parts that have words of their own."""
+    """Return a tree's direct subtrees."""
     return [child for child in tree.children if isinstance(child, SyntaxTree)]
 
 
 def text_of(tree: SyntaxTree, name: str) -> str:
-    """The first word of a terminal; empty where there is none."""
+    """Return the text of the first token of the terminal `name`, or an empty string."""
     for child in tree.children:
         if isinstance(child, Token) and child.type == name:
             return str(child)
@@ -32,12 +32,12 @@ def text_of(tree: SyntaxTree, name: str) -> str:
 
 
 def setting_of(tree: SyntaxTree, name: str) -> str:
-    """What stands behind the `=` of such a word."""
+    """Return the value of the first `NAME=VALUE` token of the terminal `name`."""
     return text_of(tree, name).partition("=")[2]
 
 
 def checked_id(token: Token, text: str) -> str:
-    """`text`, a part of `token`, if it can be an id. Raises TransformError."""
+    """Return `text` if it is a valid ID. Otherwise raise TransformError at `token`."""
     if not XML_NAME.match(text):
         raise TransformError(
             f"'{text}' cannot be an id: it must begin with a letter or '_' and have letters, digits, '.', '-', '_'",
@@ -47,12 +47,12 @@ def checked_id(token: Token, text: str) -> str:
 
 
 def option_of(token: Token) -> tuple[str, str]:
-    """Name and value."""
+    """Split a `NAME=VALUE` token into its name and value."""
     name, _, value = token.partition("=")
     return name, value
 
 
 def role_of(tree: SyntaxTree) -> str:
-    """What `role=` says; empty where it is not there. Raises TransformError."""
+    """Return the value of `role=`, or an empty string. Raises TransformError for an unknown role."""
     roles = tokens_of(tree, "ROLE_SETTING")
     return canonical_role(roles[0], roles[0].partition("=")[2]) if roles else ""

@@ -1,4 +1,4 @@
-"""From a parse tree to its object, from that to its element, and back to a line: each by its kind (`kinds`)."""
+"""Convert any configuration object between syntax tree, typed value, XML and crm text."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _AS_IT_IS = Writer()
 
 
 def to_object(head: str, tree: SyntaxTree) -> ConfigurationObject:
-    """The object of a tree; `head` is the word that began the line. Raises TransformError."""
+    """Convert a syntax tree to an object. `head` is the line's first word. Raises TransformError."""
     if tree.data == "monitor":
         return resources.parse_monitor(tree)
     kind: Kind[ConfigurationObject] = _KINDS.by_symbol.get(head) or _KINDS.by_symbol[tree.data]
@@ -24,9 +24,9 @@ def to_object(head: str, tree: SyntaxTree) -> ConfigurationObject:
 
 
 def build(thing: ConfigurationObject, context: Context, previous: Element | None = None) -> Element:
-    """The element of an object; members of groups, clones and bundles are not in it.
+    """Build an object's XML element, without the members of a group, clone or bundle.
 
-    Raises LanguageError for a reference that leads nowhere.
+    Raises LanguageError for an unresolved reference.
     """
     element = parse_xml(thing.text) if isinstance(thing, RawXml) else _KINDS.of(thing).build(thing, context)
     assign_ids(element, previous, element.get("id", ""), context)
@@ -34,7 +34,7 @@ def build(thing: ConfigurationObject, context: Context, previous: Element | None
 
 
 def read(element: Element) -> ConfigurationObject:
-    """The object of an element of the configuration. Raises NotExpressible."""
+    """Convert an XML element to a configuration object. Raises NotExpressible."""
     kind: Kind[ConfigurationObject] | None = _KINDS.by_tag.get(str(element.tag))
     if kind is None:
         raise NotExpressible(str(element.tag))
@@ -43,7 +43,7 @@ def read(element: Element) -> ConfigurationObject:
 
 
 def write(thing: ConfigurationObject, writer: Writer = _AS_IT_IS) -> str:
-    """The line of an object, as `configure show` prints it: continuation lines are joined by ` \\` and a tab."""
+    """Format an object as `crm configure show` prints it, with indented continuation lines."""
     if isinstance(thing, RawXml):
         return writer.style.keyword("xml") + " " + " \\\n".join(thing.text.rstrip("\n").split("\n"))
     if isinstance(thing, Monitor):

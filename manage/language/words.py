@@ -1,4 +1,4 @@
-"""Splitting a line into words as a POSIX shell would, keeping where each word stands."""
+"""Split a line into words as a POSIX shell does, recording the position of each word."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class Word(Struct, frozen=True):
 
 
 class UnbalancedQuote(ValueError):
-    """A quotation that does not end in its line."""
+    """A line has an opening quote without a closing one."""
 
     def __init__(self, column: int, quote: str) -> None:
         super().__init__(f"no closing quotation for {quote}")
@@ -28,9 +28,9 @@ _PROTECTING, _PLAIN_WORD = re.compile(r"""['"\\]"""), re.compile(r"\S+")
 
 
 def split_words(line: str, partial: bool = False) -> list[Word]:
-    """The words of a line. `partial` accepts an open quotation (a line that is being typed).
+    """Split a line into words. With `partial`, accept an unclosed quote in a line that is still being typed.
 
-    Within double quotes a backslash protects `"` and `\\` only. Raises UnbalancedQuote.
+    Within double quotes, a backslash escapes only a double quote or another backslash. Raises UnbalancedQuote.
     """
     if _PROTECTING.search(line) is None:
         return [Word(found[0], *found.span()) for found in _PLAIN_WORD.finditer(line)]
@@ -75,7 +75,7 @@ def _read_word(line: str, start: int, partial: bool) -> tuple[Word, int]:
 
 
 def quote(word: str) -> str:
-    """A word in a form that `split_words` reads back as the same word."""
+    """Quote a word if necessary, so that `split_words` reads it back unchanged."""
     if word and not any(char.isspace() or char in "'\"\\" for char in word):
         return word
     escaped = word.replace("\\", "\\\\").replace('"', '\\"')

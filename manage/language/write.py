@@ -1,4 +1,4 @@
-"""How the words of any line are written: their style, and their quotes."""
+"""Syntax highlighting and quoting for output in crm syntax."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _SCORE = re.compile(r"([+-]?)INFINITY$", re.IGNORECASE)
 
 
 class Style(Struct, frozen=True):
-    """How the parts of a line are marked: functions from text to text."""
+    """A syntax highlighting style, with one formatting function for each type of word."""
 
     keyword: Callable[[str], str]
     identifier: Callable[[str], str]
@@ -39,7 +39,10 @@ def _colour(name: str) -> Callable[[str], str]:
 
 
 def coloured(names: Sequence[str]) -> Style:
-    """The style with these colours for keywords, identifiers, names, values, references and scores; `normal`: none."""
+    """Build a style from the colours for keywords, IDs, names, values, references and scores.
+
+    `normal` is uncoloured.
+    """
     return Style(*map(_colour, names))
 
 
@@ -50,16 +53,16 @@ UPPERCASE = Style(str.upper, _same, _same, _same, _same, _same)
 
 
 def style_for(display: str, colours: Sequence[str]) -> Style:
-    """What somebody has chosen by `--display`; `colours`: none where there are to be none."""
+    """Return the style for a `--display` mode. An empty `colours` disables colour."""
     if display == "uppercase":
         return UPPERCASE
     return coloured(colours) if colours else PLAIN
 
 
 class Writer(Struct, frozen=True):
-    """How objects are written. `referenced` are the ids that something refers to: only those are shown.
+    """The settings for formatting objects in crm syntax.
 
-    Values whose name matches `obscure` are masked.
+    Internal IDs are shown only if they are in `referenced`. Values whose names match `obscure` are masked.
     """
 
     style: Style = PLAIN
@@ -68,36 +71,36 @@ class Writer(Struct, frozen=True):
     node_names: tuple[str, ...] = ()
 
     def head(self, keyword: str, identifier: str) -> str:
-        """What a line begins with."""
+        """Format the keyword and ID that start a line."""
         return f"{self.style.keyword(keyword)} {self.style.identifier(identifier)}"
 
     def id_setting(self, identifier: str) -> str:
-        """Empty where nothing refers to it."""
+        """Format `$id=ID` if the ID is referenced elsewhere, and otherwise return an empty string."""
         return f"$id={quoted(identifier)} " if identifier in self.referenced else ""
 
     def option(self, name: str, value: str) -> str:
-        """`name=value`."""
+        """Format `name=value`, with quoting and highlighting."""
         return f"{self.style.name(quoted_word(name))}={self.style.value(quoted(value))}"
 
 
 def score_word(text: str) -> str:
-    """A score as lines have it."""
+    """Format a score for crm syntax, abbreviating INFINITY to inf."""
     match = _SCORE.match(text)
     return f"{match.group(1)}inf" if match else text
 
 
 def quoted(value: str) -> str:
-    """A value, in double quotes where it is not a plain word."""
+    """Return a value in double quotes unless it is a plain word."""
     return value if _BARE.match(value) else always_quoted(value)
 
 
 def always_quoted(value: str) -> str:
-    """A value in double quotes."""
+    """Return a value escaped and in double quotes."""
     escaped = re.sub(r'\\(?=["\\]|$)', r"\\\\", value).replace('"', '\\"')
     return f'"{escaped}"'
 
 
 def quoted_word(word: str) -> str:
-    """A word of a rule: quoted only where a reader of the line would split or change it."""
+    """Quote a word only if it is empty or contains whitespace, quotes or backslashes."""
     is_plain = word.isalnum() or (word and not re.search(r"""[\s"'\\]""", word))
     return word if is_plain else always_quoted(word)

@@ -1,5 +1,5 @@
-"""The kinds of lines. A file lists its kinds in `KINDS`; each has four ways (`kind.Kind`).
+"""The conversions between crm syntax and XML for each type of configuration object.
 
-A regular kind is a `table.Table`, from whose rows all four follow. `rules` and `attribute_sets` are parts that several
-kinds have.
+Each module lists its types in `KINDS`. A type implements `Kind`, usually declaratively as a `Table`. Rules and
+attribute sets are shared by several types.
 """

@@ -1,4 +1,4 @@
-"""Roles, and who has them."""
+"""The crm syntax of ACL roles, users and groups."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _PERMISSION = Table(
         Attribute("xpath"), Attribute("reference"), Attribute("object_type"), Attribute("attribute"),
     ),
 )  # fmt: skip
-"""Its element alone: `_Permissions` has the words."""
+"""Converts a permission to and from XML only. `_Permissions` handles the crm syntax."""
 
 
 def _is_about_one_thing(permission: Permission) -> bool:
@@ -40,13 +40,13 @@ _FORMER_PERMISSIONS = [
     )
     for access in ("read", "write", "deny")
 ]  # fmt: skip
-"""As they were before pacemaker-2.0."""
+"""The permission elements of schemas before pacemaker-2.0."""
 
 _FORMER_NAMES = {"reference": "ref", "object-type": "tag"}
 
 
 def in_former_access(element: Element) -> Element:
-    """The element of a role or a user with its permissions as clusters before pacemaker-2.0 have them."""
+    """Convert the permissions of a role or user, in place, to the form used before schema pacemaker-2.0."""
     for child in children(element):
         if child.tag == "acl_permission":
             given = {_FORMER_NAMES.get(name, name): value for name, value in child.items()}
@@ -71,7 +71,7 @@ def _write_permission(writer: Writer, permission: Permission) -> str:
 
 
 class _Permissions(Parts[Any]):
-    """One `read`, `write` or `deny` can be several of them, in short forms (`acl`)."""
+    """The permissions of a role or user. One `read`, `write` or `deny` clause can define several."""
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
         permissions: list[Permission] = []
@@ -91,7 +91,7 @@ class _Permissions(Parts[Any]):
         found[self.field] = tuple(permissions)
 
     def read(self, element: Element, found: Fields) -> None:
-        if not found.get("roles"):  # a user has either
+        if not found.get("roles"):  # A user has roles or permissions, not both.
             super().read(element, found)
 
     def write(self, writer: Writer, thing: Role | User) -> list[str]:

@@ -1,4 +1,4 @@
-"""Alerts and their recipients."""
+"""The crm syntax of alerts and their recipients."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class _Selects(Kind[Select]):
 
 
 class _AlertParts(Parts[Alert]):
-    """Braces keep a set that follows a recipient from being taken for the recipient's."""
+    """The clauses of an alert. A recipient is written in braces if one of the alert's own attribute sets follows it."""
 
     def write(self, writer: Writer, thing: Alert) -> list[str]:
         lines = super().write(writer, thing)

@@ -1,4 +1,4 @@
-"""Sets of names and values: `params`, `meta`, `utilization`, `attributes`."""
+"""The crm syntax of attribute sets: `params`, `meta`, `utilization` and `attributes`."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def _parse_pair(token: Token) -> Pair:
 
 
 def parse_pairs(keyword: str, tokens: Iterable[Token]) -> tuple[Pair, ...]:
-    """The pairs that the words of a set are."""
+    """Parse the tokens of an attribute set into name/value pairs. Raises TransformError."""
     found: list[Pair] = []
     for token in tokens:
         pair = _parse_pair(token)
@@ -77,7 +77,7 @@ def write_pair(writer: Writer, pair: Pair) -> str:
 
 
 class Sets(Kind[AttributeSet]):
-    """Those of one keyword."""
+    """Converts the attribute sets of one keyword, such as `params`, between crm syntax and XML."""
 
     type = AttributeSet
 

@@ -1,4 +1,4 @@
-"""What is said of the cluster as a whole: properties and defaults, nodes, the fencing topology, tags."""
+"""The crm syntax of cluster properties, defaults, nodes, the fencing topology and tags."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ NODE_TYPES = ("member", "remote", "ping", "normal")
 
 
 class _Properties(Kind[Properties]):
-    """A set that is a line of its own."""
+    """Converts `property`, `rsc_defaults` and `op_defaults` lines."""
 
     type, symbols, tags = Properties, tuple(_SETS), ("cluster_property_set", "meta_attributes")
 
@@ -33,7 +33,7 @@ class _Properties(Kind[Properties]):
         if not content.pairs and not content.id and not content.reference and not content.rules:
             raise TransformError("a name with a value is missing: NAME=VALUE", None)
         for pair in content.pairs:
-            # What `show` prints of a set that has such a pair names the set.
+            # Allow it if the set has an ID, so that the output of `show` can be loaded again.
             if tree.data == "property" and not pair.value and not pair.reference and not content.id:
                 raise TransformError(
                     f"'{pair.name}' has no value: write {pair.name}=VALUE, or delete the property to have its default",
@@ -67,7 +67,7 @@ class _Properties(Kind[Properties]):
 
 
 class _NodeName(Row[Node]):
-    """`[ID:] NAME[:TYPE]`. Without an id the name is one."""
+    """The `[ID:] NAME[:TYPE]` part of a node line. The ID defaults to the name."""
 
     attributes = ("id", "uname", "type")
 
@@ -95,7 +95,10 @@ class _NodeName(Row[Node]):
 
 
 class _FencingTopologies(Kind[FencingTopology]):
-    """Levels are numbered by their order, and those without a target are for every node."""
+    """Converts `fencing_topology` lines.
+
+    Levels are numbered in order, and apply to all nodes if they have no target.
+    """
 
     type, symbols, tags = FencingTopology, ("fencing_topology",), ("fencing-topology",)
 

@@ -1,4 +1,4 @@
-"""Locations, colocations, orders and tickets."""
+"""The crm syntax of location, colocation, order and ticket constraints."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def _read_resource_sets(element: Element, mark: str) -> tuple[ResourceSet, ...]:
 
 
 def _is_plain(content: ResourceSet) -> bool:
-    """Whether a set stands in a line without brackets, so that only a change of the mark ends it."""
+    """Return whether a resource set is written without brackets, so that only a different role or action ends it."""
     return content.sequential in ("", "true") and content.require_all in ("", "true")
 
 
@@ -65,7 +65,7 @@ def _write_member(writer: Writer, member: ConstraintMember) -> str:
 
 
 def _write_resource_sets(writer: Writer, sets: tuple[ResourceSet, ...], ambiguous: int) -> str:
-    """Sets in words; a mark in front where the words alone would be plain members, `ambiguous` of them."""
+    """Format resource sets, with `_rsc_set_` if they would look like a simple constraint of `ambiguous` resources."""
     words: list[str] = []
     if all(map(_is_plain, sets)) and sum(len(content.members) for content in sets) == ambiguous:
         words.append("_rsc_set_")
@@ -85,7 +85,7 @@ def _bracketed(content: ResourceSet, members: list[str]) -> list[str]:
 
 
 class _Option(Struct, frozen=True):
-    """`NAME=VALUE` among the resources of a constraint: its attribute, and with `_` for a dash its field."""
+    """A `NAME=VALUE` option of a constraint. `name` is its XML attribute and, with underscores, its field."""
 
     name: str
     choices: tuple[str, ...] = ()
@@ -93,12 +93,12 @@ class _Option(Struct, frozen=True):
 
 
 class _Resources(Row[_Constraint]):
-    """A member for each of the attributes `names`, or sets; and the options, which can stand anywhere among them."""
+    """The resources or resource sets of a constraint, and the options that can appear among them."""
 
     tags = ("resource_set",)
 
     def __init__(self, names: tuple[str, ...], mark: str, *options: _Option) -> None:
-        """`mark`: what a member can have behind a colon, `role` or `action`."""
+        """`names` lists the XML attributes that hold resources. `mark` is their qualifier: `role` or `action`."""
         self.field, self._mark = "members", mark
         self._members = [(name, f"{name}-{mark}") for name in names]
         self._options = {option.name.replace("-", "_"): option for option in options}
@@ -183,7 +183,7 @@ class _TicketName(Attribute[Ticket]):
 
 
 class _Target(Row[Location]):
-    """The sets of a location, and the words for them or for its resource or pattern."""
+    """The subject of a location constraint: a resource, a pattern or resource sets."""
 
     tags = ("resource_set",)
 
@@ -215,7 +215,7 @@ class _Role(Setting[Location]):
 
 
 class _OnNode(Attribute[Location]):
-    """The node of a location, and the words `SCORE: NODE`, behind which the role can stand too."""
+    """The `SCORE: NODE` part of a location constraint, optionally followed by a role."""
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
         for child in branches_of(tree):

@@ -1,4 +1,4 @@
-"""What there is to know of one kind of line, or of a part of lines."""
+"""The interface that converts one type of configuration object between crm syntax and XML."""
 
 from __future__ import annotations
 
@@ -14,35 +14,35 @@ Thing = TypeVar("Thing")
 
 
 class Kind(ABC, Generic[Thing]):
-    """From words to their object to its element, and back."""
+    """Converts one type of object from crm syntax to a typed value to XML, and back."""
 
     type: type[Thing]
     symbols: tuple[str, ...]
-    """Its rules in the grammar."""
+    """The grammar rules that this type handles."""
     tags: tuple[str, ...]
-    """Its elements."""
+    """The XML tags that this type handles."""
     variant: tuple[str, object] | None = None
-    """The field and the value that tell its objects from those of other kinds of the same type."""
+    """The field and value that distinguish this type from others that use the same Python class."""
 
     @abstractmethod
     def parse(self, tree: SyntaxTree) -> Thing:
-        """The object of its words. Raises TransformError."""
+        """Convert a syntax tree to an object. Raises TransformError."""
 
     @abstractmethod
     def build(self, thing: Thing, context: Context) -> Element:
-        """The element of an object. Raises LanguageError for a reference that leads nowhere."""
+        """Convert an object to XML. Raises LanguageError for an unresolved reference."""
 
     @abstractmethod
     def read(self, element: Element) -> Thing:
-        """The object of an element. Raises NotExpressible."""
+        """Convert an XML element to an object. Raises NotExpressible."""
 
     @abstractmethod
     def write(self, writer: Writer, thing: Thing) -> list[str]:
-        """Its first line, and those that continue it."""
+        """Format an object in crm syntax, as a first line and its continuation lines."""
 
 
 class Kinds:
-    """Kinds that can stand at one place, found by what one has in hand."""
+    """A set of object converters, indexed by grammar rule, XML tag and Python class."""
 
     def __init__(self, *kinds: Kind[Any]) -> None:
         self.by_symbol = {symbol: kind for kind in kinds for symbol in kind.symbols}
@@ -52,7 +52,7 @@ class Kinds:
             self._by_type.setdefault(kind.type, []).append(kind)
 
     def of(self, thing: object) -> Kind[Any]:
-        """The first kind that an object can be of."""
+        """Return the first converter that handles the given object."""
         for kind in self._by_type[type(thing)]:
             if kind.variant is None or getattr(thing, kind.variant[0]) == kind.variant[1]:
                 return kind

@@ -1,4 +1,4 @@
-"""Primitives and templates with their operations, groups, clones and bundles."""
+"""The crm syntax of primitives, templates, operations, groups, clones and bundles."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ from manage.language.write import Writer
 
 OPERATION_ATTRIBUTES = ("interval", "timeout", "description", "start-delay", "interval-origin", "enabled",
                         "record-pending", "role", "requires", "on-fail", "id", "name")  # fmt: skip
-"""Names behind `op NAME` that are attributes of the operation; others are parameters of it."""
+"""The names after `op NAME` that become XML attributes. All other names become operation parameters."""
 
 
 _OPERATION_SETS: Parts[Operation] = Parts("sets", Sets("op_params", "op_params_set"), Sets("op_meta", "op_meta_set"))
 
 
 class _Operation(Kind[Operation]):
-    """Its attributes keep the order in which they stand. Its element has no id where none is named."""
+    """Converts an `op` clause, preserving the order of its attributes. A missing ID is assigned later."""
 
     type, symbols, tags = Operation, ("operation",), ("op",)
 
@@ -80,7 +80,7 @@ OPERATION = _Operation()
 
 
 class _Operations(Kind[Operations]):
-    """What holds the operations of a resource. It has a word only where it has an id, or is a reference."""
+    """Converts a resource's `operations` element. The keyword is written only with an ID or a reference."""
 
     type, symbols, tags = Operations, ("operations",), ("operations",)
 
@@ -112,7 +112,7 @@ class _Operations(Kind[Operations]):
 
 
 class _ResourceParts(Parts[Primitive]):
-    """Operations can stand anywhere in a line; they are gathered in the place of the first."""
+    """The attribute sets and operations of a primitive. All operations are collected at the position of the first."""
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
         parts: list[AttributeSet | Operations] = []
@@ -133,7 +133,7 @@ class _ResourceParts(Parts[Primitive]):
 
 
 class _Agent(Row[Primitive]):
-    """`[CLASS:[PROVIDER:]]TYPE`, or `@TEMPLATE`."""
+    """The agent of a primitive: `[CLASS:[PROVIDER:]]TYPE` or `@TEMPLATE`."""
 
     attributes = ("class", "provider", "type", "template")
 
@@ -170,7 +170,7 @@ class _Agent(Row[Primitive]):
 
 
 class _Members(Row[Container]):
-    """They are objects of their own, which the configuration puts into the element."""
+    """The member IDs of a group or clone. The working copy moves the member elements into the parent."""
 
     tags = ("primitive", "group", "clone", "master", "bundle", "template")
 
@@ -209,7 +209,7 @@ def _write_section(writer: Writer, section: BundleSection) -> str:
 
 
 class _Sections(Row[Bundle]):
-    """The runtime, then network and storage. Of one that stands twice the last counts."""
+    """The runtime, network and storage sections of a bundle. If a section is repeated, the last one wins."""
 
     tags = (*_RUNTIMES, *_MAPPINGS)
 
@@ -243,7 +243,7 @@ class _Sections(Row[Bundle]):
 
 
 class _BundledPrimitive(Row[Bundle]):
-    """As a member, it is an object of its own. Of several the last counts."""
+    """The ID of a bundle's primitive, which is defined separately. If several are given, the last one wins."""
 
     tags = ("primitive",)
 
@@ -265,7 +265,7 @@ class _BundledPrimitive(Row[Bundle]):
 
 
 def parse_monitor(tree: SyntaxTree) -> Monitor:
-    """It is added to its resource, and has no element of its own."""
+    """Parse a `monitor` line, which adds an operation to an existing resource."""
     token = tokens_of(tree, "MONITORED")[0]
     resource, _, role = token.partition(":")
     interval, _, timeout = text_of(tree, "INTERVAL").partition(":")

@@ -1,4 +1,4 @@
-"""Rules and their expressions, which locations and sets of attributes have."""
+"""The crm syntax of rules and expressions in location constraints and attribute sets."""
 
 from __future__ import annotations
 
@@ -218,7 +218,7 @@ def _write_expression(writer: Writer, expression: Expression) -> str:
     if isinstance(expression, AttributeExpression):
         if expression.value is None:
             return f"{expression.operation} {quoted_word(expression.attribute)}"
-        # A text is compared as one in any case; only a number has to be told that it is one.
+        # Non-numeric values are compared as strings anyway, so only numbers need the `string:` prefix.
         is_plain = expression.type == "string" and not _NUMBER.match(expression.value or "")
         kind = f"{expression.type}:" if expression.type and not is_plain else ""
         value = quoted_word(expression.value)

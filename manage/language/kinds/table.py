@@ -1,6 +1,6 @@
-"""A kind as a table: each row says of a field of the object which attribute or children it is, and which words.
+"""Declarative conversion tables, in which each row maps one field of an object to XML and to crm syntax.
 
-What is irregular is a row of its own, beside its table.
+Irregular syntax is handled by a `Row` subclass that is defined next to its table.
 """
 
 from __future__ import annotations
@@ -17,38 +17,38 @@ from manage.language.transform import branches_of, checked_id, setting_of, text_
 from manage.language.write import Writer, quoted
 
 Fields = dict[str, Any]
-"""What has been found of an object so far."""
+"""The field values collected so far for an object."""
 
 
 class Row(Generic[Thing]):
-    """The four ways of a field. This one is nowhere; each sort of row has the ways in which its field stands."""
+    """The base class for converting one field of an object. Subclasses override the conversions that apply."""
 
     attributes: tuple[str, ...] = ()
     tags: tuple[str, ...] = ()
-    """An element with attributes or children that no row names has no line."""
+    """The child tags that this row handles. An element with content that no row handles is shown as raw XML."""
 
     def __init__(self, field: str) -> None:
         self.field = field
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
-        """Take it from the words of the object."""
+        """Extract the field from the object's syntax tree into `found`."""
 
     def build(self, thing: Thing, element: Element, context: Context) -> None:
-        """Put it into the element of the object."""
+        """Write the field into the object's XML element."""
 
     def read(self, element: Element, found: Fields) -> None:
-        """Take it from the element of the object."""
+        """Extract the field from the object's XML element into `found`."""
 
     def write(self, writer: Writer, thing: Thing) -> list[str]:
-        """Its words."""
+        """Return the field in crm syntax, as a list of words."""
         return []
 
 
 class Attribute(Row[Thing]):
-    """An attribute, left out where it is empty. It has no word of its own."""
+    """A field that maps to an XML attribute, which is omitted if empty. Subclasses add the crm syntax."""
 
     def __init__(self, field: str, name: str = "", *, terminal: str = "") -> None:
-        """`name`: where it is not the field's, with dashes. `terminal`: of the word, for the sorts that have one."""
+        """`name` is the XML attribute, by default the field name with dashes. `terminal` is its grammar terminal."""
         self.field, self.name, self.terminal = field, name or field.replace("_", "-"), terminal
         self.attributes = (self.name,)
 
@@ -61,7 +61,7 @@ class Attribute(Row[Thing]):
 
 
 class Id(Attribute[Thing]):
-    """The word that names the object."""
+    """The field that holds the object's ID."""
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
         token = tokens_of(tree, self.terminal)[0]
@@ -72,7 +72,7 @@ class Id(Attribute[Thing]):
 
 
 class Value(Attribute[Thing]):
-    """A word that is known by its place."""
+    """A field that is written as a positional argument."""
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
         found[self.field] = text_of(tree, self.terminal)
@@ -82,7 +82,7 @@ class Value(Attribute[Thing]):
 
 
 class Setting(Attribute[Thing]):
-    """`NAME=VALUE`, with the name of the attribute."""
+    """A field that is written as `NAME=VALUE`, using the XML attribute's name."""
 
     def parse(self, tree: SyntaxTree, found: Fields) -> None:
         found[self.field] = setting_of(tree, self.terminal)
@@ -93,7 +93,7 @@ class Setting(Attribute[Thing]):
 
 
 class References(Row[Thing]):
-    """Ids of other objects: a word and a child for each."""
+    """A field that lists the IDs of other objects, each as one word and one child element."""
 
     def __init__(self, field: str, tag: str, *, terminal: str, prefix: str = "") -> None:
         self.field, self.tags, self.terminal, self.prefix = field, (tag,), terminal, prefix
@@ -113,19 +113,19 @@ class References(Row[Thing]):
 
 
 class Parts(Row[Thing]):
-    """Children of these kinds, in the order in which they stand."""
+    """A field that holds an ordered list of nested objects of the given types."""
 
     def __init__(self, field: str, *kinds: Kind[Any]) -> None:
         self.field, self.kinds = field, Kinds(*kinds)
         self.tags = tuple(self.kinds.by_tag)
 
     def in_words(self, tree: SyntaxTree) -> tuple[Any, ...]:
-        """Those among the words of an object."""
+        """Parse the nested objects from the parent's syntax tree."""
         kinds = self.kinds.by_symbol
         return tuple([kinds[each.data].parse(each) for each in branches_of(tree) if each.data in kinds])
 
     def in_element(self, element: Element) -> tuple[Any, ...]:
-        """Those among the children of its element."""
+        """Read the nested objects from the parent's XML element."""
         kinds = self.kinds.by_tag
         return tuple([kind.read(child) for child in element if (kind := kinds.get(str(child.tag)))])
 
@@ -151,7 +151,7 @@ DESCRIPTION: Row[Any] = Setting("description", terminal="DESCRIPTION")
 
 
 class Table(Kind[Thing]):
-    """A kind whose four ways follow from its rows. Attributes, children and words are in the order of the rows."""
+    """An object converter that is defined by one row per field. Row order determines the output order."""
 
     def __init__(
         self,
@@ -166,10 +166,10 @@ class Table(Kind[Thing]):
         needs: Callable[[Thing], object] | None = None,
         first: tuple[str, ...] = (),
     ) -> None:
-        """The words of `line` follow the keyword; each of those of `below` is shown in a line of its own.
+        """Define a type whose `line` rows follow the keyword and whose `below` rows go on continuation lines.
 
-        `symbols`: where they are not the keyword. `needs`: what is true of an object that a line can say.
-        `first`: the fields whose faults are told before those of the others.
+        `symbols` lists its grammar rules, by default the keyword. `needs` tests whether crm syntax can express an
+        object. `first` lists the fields to parse first, so that their errors are reported first.
         """
         self.type, self.symbols, self.tags, self.variant = type_, symbols or (keyword,), (tag,), variant
         self._keyword, self._line, self._below, self._needs = keyword, line, below, needs
