@@ -38,7 +38,7 @@ def score_text(token: Token, or_attribute: bool) -> str:
     if re.match(r"[+-]?\d+$", text) or or_attribute:
         return text
     if re.match("[\u2010-\u2015\u2212]", text):
-        raise TransformError(f"'{text}' is not a score: {text[0]} is no minus sign here, write -", token)
+        raise TransformError(f"'{text}' is not a score: replace the typographic dash {text[0]} with -", token)
     raise TransformError(f"'{text}' is not a score: expected a whole number, inf or -inf", token)
 
 
@@ -119,7 +119,7 @@ def _bracket(tree: SyntaxTree, known: tuple[str, ...], what: str) -> list[Resour
         elif token.type == "OPTION":
             name, _, value = token.partition("=")
             if name not in ("sequential", "require-all"):
-                raise TransformError(f"'{name}=' cannot stand in a set: expected sequential= or require-all=", token)
+                raise TransformError(f"'{name}=' is not allowed in a set: expected sequential= or require-all=", token)
             options[name] = (value, token)
     if not members:
         raise TransformError("the set is empty", next((t for t in tree.children if isinstance(t, Token)), None))
@@ -158,4 +158,4 @@ def kind_text(token: Token) -> str:
         return "Optional" if int(text) == 0 else "Mandatory"
     if _INFINITY.match(text):
         return "Mandatory"
-    raise TransformError(f"'{text}' is not a kind of order ({', '.join(KINDS)}){did_you_mean(text, KINDS)}", token)
+    raise TransformError(f"'{text}' is not a valid order kind ({', '.join(KINDS)}){did_you_mean(text, KINDS)}", token)

@@ -49,11 +49,13 @@ def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
             told += _unknown_meta(thing.id, content)
         for pair in content.pairs:
             if _TO_FILL_IN.match(pair.value or ""):
-                told.append(f"{pair.name} of '{thing.id}' is {pair.value}: put the real value in its place")
+                told.append(
+                    f"{pair.name} of '{thing.id}' is the placeholder {pair.value}: replace it with the real value"
+                )
             close = get_close_matches(pair.name.lower(), _KEYWORDS, n=1, cutoff=0.75) if pair.value is None else []
             if close and not pair.reference:
                 told.append(
-                    f"'{pair.name}' of '{thing.id}' is taken as a name without a value; did you mean '{close[0]}'?"
+                    f"'{pair.name}' in '{thing.id}' is parsed as a name without a value; did you mean '{close[0]}'?"
                 )
     return told
 
@@ -61,7 +63,7 @@ def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
 def _false_quotes(identifier: str, values: Iterable[tuple[str, str | None]]) -> list[str]:
     """Warn about typographic quotes in values. The message omits the value, which may be a password."""
     return [
-        f"{sign} is a part of the value of {name} of '{identifier}': where a quotation mark is meant, write \""
+        f"the value of {name} in '{identifier}' contains a literal {sign}: to quote a value, use \""
         for name, value in values
         if (sign := false_quote(value or ""))
     ]
@@ -70,7 +72,7 @@ def _false_quotes(identifier: str, values: Iterable[tuple[str, str | None]]) -> 
 def _unknown_operations(identifier: str, operations: Operations) -> list[str]:
     """Warn about operation names that resemble standard ones. Other names may be specific to the agent."""
     return [
-        f"'{name}' of '{identifier}' is no operation of the cluster; did you mean '{close[0]}'?"
+        f"'{name}' in '{identifier}' is not a standard operation; did you mean '{close[0]}'?"
         for name in (operation.name for operation in operations.operations)
         if name not in _OPERATIONS and (close := get_close_matches(name, _OPERATIONS, n=1, cutoff=0.75))
     ]
@@ -81,7 +83,7 @@ def _unwatched(identifier: str, operations: Operations) -> list[str]:
     intervals = [dict(each.attributes).get("interval", "") for each in operations.operations if each.name == "monitor"]
     if not intervals or any(interval.strip("0sm") for interval in intervals):
         return []
-    return [f"the monitor of '{identifier}' has no interval, so that failures stay unnoticed: write interval=10s"]
+    return [f"the monitor of '{identifier}' has no interval, so failures go unnoticed: add interval=10s"]
 
 
 def _unknown_meta(identifier: str, content: AttributeSet) -> list[str]:

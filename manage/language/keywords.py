@@ -58,8 +58,8 @@ def is_object_word(word: str) -> bool:
 
 
 SECRETS = (
-    "\nPasswords of a command line are seen in the process list: leave them out, and let "
-    "'crm resource secret RSC set NAME' ask for them ('help secrets').\n"
+    "\nPasswords on a command line are visible in the process list. Omit them, and run 'crm resource "
+    "secret RSC set NAME', which prompts for the value (see 'crm help secrets').\n"
 )
 
 

@@ -35,14 +35,14 @@ def fault_of(keyword: str, pair: Pair, before: Pair | None) -> str:
     if pair.reference:
         return ""
     if pair.name.startswith("#") and not (keyword == "attributes" and pair.name.startswith(_NODE_HEALTH)):
-        return f"'{pair.name}' cannot be a name: a remark needs a line of its own"
+        return f"'{pair.name}' cannot be a name: a comment must be on its own line"
     if pair.value is not None:
         return ""
     if not _FLAG.match(pair.name) or not _can_lack_value(keyword, pair.name):
-        return f"'{pair.name}' cannot stand here: expected NAME=VALUE"
+        return f"'{pair.name}' is not allowed here: expected NAME=VALUE"
     if keyword == "params" and before is not None and not before.value and not before.reference:
         meant = did_you_mean(before.name, sorted(_KEYWORDS))
-        return f"'{pair.name}' cannot stand behind '{before.name}', which has no value: expected NAME=VALUE{meant}"
+        return f"'{pair.name}' cannot follow '{before.name}', which has no value: expected NAME=VALUE{meant}"
     return ""
 
 

@@ -56,8 +56,8 @@ def parse_words(words: list[Word], line: str) -> ConfigurationObject:
     if keyword not in KEYWORDS:
         why = why_not_first(head) or did_you_mean(head, OBJECT_WORDS)
         if head == "crm":
-            why = ": this line is for a shell; here it goes without 'crm configure'"
-        message = f"'{words[0].text}' is not a kind of object{why}"
+            why = ": remove 'crm configure' from the start of the line"
+        message = f"'{words[0].text}' is not an object type{why}"
         raise LanguageError("", message, line, words[0].start, words[0].end, syntax=True)
     parser = Parser(_tables(), keyword)
     for place, word in enumerate(words[1:], 1):
@@ -90,7 +90,7 @@ def _feed(parser: Parser, keyword: str, word: Word, following: str, line: str) -
             return
         except UnexpectedWord:
             pass
-    message = f"'{word.text}' cannot stand here{_why_not(word.text, parser.accepts())}"
+    message = f"'{word.text}' is not allowed here{_why_not(word.text, parser.accepts())}"
     raise LanguageError(keyword, message, line, word.start, word.end, syntax=True)
 
 
@@ -98,7 +98,7 @@ def _refuse_gap(words: list[Word], keyword: str, line: str) -> None:
     """Report a placeholder such as `<instance number>` as the error, instead of the word that follows it."""
     for word in words:
         if "<" in word.text and ">" not in word.text.partition("<")[2]:
-            message = f"'{word.text}' begins a place that is to be filled in: put a real value there"
+            message = f"'{word.text}' starts a placeholder: replace it with a real value"
             raise LanguageError(keyword, message, line, word.start, word.end, syntax=True) from None
 
 
@@ -107,19 +107,19 @@ def _refuse_false_quote(words: list[Word], keyword: str, line: str) -> None:
     for word in words:
         value = word.text.partition("=")[2]
         if not word.quoted and (sign := false_quote(value)) and not false_quote(value.removeprefix(sign)):
-            message = f'{sign} is no quotation mark here: write "'
+            message = f'{sign} is not a valid quotation mark: use "'
             raise LanguageError(keyword, message, line, word.start, word.end, syntax=True) from None
 
 
 def _why_not(word: str, accepted: list[str]) -> str:
     if word.startswith("#"):
-        return ": a remark needs a line of its own"
+        return ": a comment must be on its own line"
     if begins_other_remark(word):
-        return ": a remark begins with #, and needs a line of its own"
+        return ": a comment must start with # and be on its own line"
     if word.startswith("="):
         return ": write NAME=VALUE without spaces"
     why = f": expected {_listed(expected)}" if (expected := terminals.labels(accepted)) else ""
-    why = why or (": the line was complete before it" if END in accepted else "")
+    why = why or (": expected the end of the line" if END in accepted else "")
     return why + did_you_mean(word, terminals.literals(accepted))
 
 

@@ -10,9 +10,9 @@ _OTHER_QUOTES = re.compile("^[\u2018-\u201f\u00ab\u00bb\u2033]|[\u201c-\u201f\u0
 def why_not_first(word: str) -> str:
     """Return an error suffix if a line starts with a prompt or a foreign comment marker, otherwise an empty string."""
     if begins_other_remark(word):
-        return ": a remark begins with #"
+        return ": a comment must start with #"
     if _PROMPT.fullmatch(word):
-        return ": this is a prompt that was copied with the command; take it away, and the '>' before continued lines"
+        return ": this looks like a copied prompt; remove it, and any '>' before continuation lines"
     return ""
 
 

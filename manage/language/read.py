@@ -20,7 +20,7 @@ def check_values(element: Element) -> None:
     """Raise NotExpressible for empty or multi-line values, and for references that also have content."""
     for each in descendants(element):
         if "id-ref" in each.attrib and ("id" in each.attrib or children(each)):
-            raise NotExpressible(f"{tag_of(each)} that refers to another and is one itself")
+            raise NotExpressible(f"{tag_of(each)} with both an id-ref and its own id or content")
         for name, value in each.items():
             if (not value and (each.tag, name) not in _MAY_BE_EMPTY) or "\n" in value or "\r" in value:
                 raise NotExpressible(f"{tag_of(each)}@{name}")
@@ -41,4 +41,4 @@ def only(element: Element, *names: str, tags: tuple[str, ...] = ()) -> None:
 def check_role(element: Element) -> None:
     """Raise NotExpressible if an element has an unknown role."""
     if element.get("role", ROLES[0]).lower() not in (role.lower() for role in ROLES):
-        raise NotExpressible("a role that there is not")
+        raise NotExpressible("an unknown role")

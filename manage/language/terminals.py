@@ -161,7 +161,7 @@ TERMINALS: tuple[Terminal, ...] = (
     Terminal("RESOURCE", _plain, "a resource"),
     Terminal("MEMBER", _plain, "a resource"),
     Terminal("DEVICES", _plain, "a fencing device"),
-    Terminal("PERMISSION", _word, "what the permission is about (xpath:, ref:, type:, meta:, property, …)"),
+    Terminal("PERMISSION", _word, "a permission target (xpath:, ref:, type:, meta:, property, …)"),
     Terminal("ROLE_REFERENCE", lambda word, following: word.startswith("role:") and len(word) > 5, "role:ROLE"),
     Terminal("ROLE_NAME", _plain, "a role's id"),
     Terminal("OBJECT", _plain, "an object's id"),

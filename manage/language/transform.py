@@ -40,7 +40,8 @@ def checked_id(token: Token, text: str) -> str:
     """Return `text` if it is a valid ID. Otherwise raise TransformError at `token`."""
     if not XML_NAME.match(text):
         raise TransformError(
-            f"'{text}' cannot be an id: it must begin with a letter or '_' and have letters, digits, '.', '-', '_'",
+            f"'{text}' cannot be an id: it must begin with a letter or '_' and contain only letters, "
+            "digits, '.', '-' and '_'",
             token,
         )
     return text

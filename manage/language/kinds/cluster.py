@@ -31,12 +31,13 @@ class _Properties(Kind[Properties]):
     def parse(self, tree: SyntaxTree) -> Properties:
         content = _SETS[tree.data].parse(tree)
         if not content.pairs and not content.id and not content.reference and not content.rules:
-            raise TransformError("a name with a value is missing: NAME=VALUE", None)
+            raise TransformError("expected at least one NAME=VALUE", None)
         for pair in content.pairs:
             # Allow it if the set has an ID, so that the output of `show` can be loaded again.
             if tree.data == "property" and not pair.value and not pair.reference and not content.id:
                 raise TransformError(
-                    f"'{pair.name}' has no value: write {pair.name}=VALUE, or delete the property to have its default",
+                    f"'{pair.name}' has no value: write {pair.name}=VALUE, or delete the property to "
+                    "restore its default",
                     None,
                 )
         return Properties(tree.data, content)
@@ -111,7 +112,7 @@ class _FencingTopologies(Kind[FencingTopology]):
             if token.type == "DEVICES":
                 if token.startswith(",") or token.endswith(","):
                     why = "devices of one level are joined without spaces, as in a,b"
-                    raise TransformError(f"'{token}' cannot stand here: {why}", token)
+                    raise TransformError(f"'{token}' is not allowed here: {why}", token)
                 found = True
                 key = series_of(kind, target)
                 indexes[key] = indexes.get(key, 0) + 1
@@ -171,7 +172,7 @@ class _FencingTopologies(Kind[FencingTopology]):
             series = series_of(level.target_kind, level.target)
             count[series] += 1
             if level.number != count[series]:
-                raise NotExpressible("levels that are not counted from 1 on")
+                raise NotExpressible("levels that are not numbered consecutively from 1")
         return FencingTopology(tuple(levels))
 
     def write(self, writer: Writer, thing: FencingTopology) -> list[str]:

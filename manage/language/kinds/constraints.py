@@ -35,7 +35,7 @@ def _read_resource_sets(element: Element, mark: str) -> tuple[ResourceSet, ...]:
     sets = tuple(_read_resource_set(child, mark) for child in element if child.tag == "resource_set")
     for one, other in pairwise(sets):
         if one.mark == other.mark and _is_plain(one) and _is_plain(other):
-            raise NotExpressible("two sets that a line would make one")
+            raise NotExpressible("adjacent sets that crm syntax would merge")
     return sets
 
 
@@ -50,7 +50,7 @@ def _read_resource_set(element: Element, mark: str) -> ResourceSet:
     if not members or "id-ref" in element.attrib:
         raise NotExpressible("empty resource_set")
     if any(element.get(name, "") not in ("", "true", "false") for name in ("sequential", "require-all")):
-        raise NotExpressible("another word for true or false")
+        raise NotExpressible("a boolean that is not spelled true or false")
     return ResourceSet(
         members,
         element.get(mark, ""),
@@ -122,7 +122,9 @@ class _Resources(Row[_Constraint]):
             raise TransformError(f"'{name}=' is not an option here: expected {expected}", token)
         for option, token in given.items():
             if found["sets"] and not option.with_sets:
-                raise TransformError(f"{option.name}= is for two resources, it cannot stand with resource sets", token)
+                raise TransformError(
+                    f"{option.name}= applies only to a pair of resources and cannot be used with resource sets", token
+                )
 
     def build(self, thing: _Constraint, element: Element, context: Context) -> None:
         for field, option in self._options.items():
@@ -193,7 +195,7 @@ class _Target(Row[Location]):
         if tokens_of(target, "LBRACE"):
             items = read_items(target, "role")
             for name, (_, token) in items.options.items():
-                raise TransformError(f"'{name}=' cannot stand in a set: expected sequential= or require-all=", token)
+                raise TransformError(f"'{name}=' is not allowed in a set: expected sequential= or require-all=", token)
             found["sets"] = tuple(items.sets)
 
     def build(self, thing: Location, element: Element, context: Context) -> None:

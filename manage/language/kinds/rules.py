@@ -131,7 +131,7 @@ def _spans(tokens: list[Token], skipped: tuple[str, ...]) -> tuple[tuple[str, st
     for token in tokens:
         name, value = option_of(token)
         if name in ("start", "end") and name not in skipped:
-            raise TransformError(f"'{name}=' cannot stand in 'date spec': use 'date in'", token)
+            raise TransformError(f"'{name}=' is not allowed in 'date spec': use 'date in'", token)
         if name not in skipped:
             spans.append((name, value))
     return tuple(spans)
