@@ -1,4 +1,4 @@
-"""What the cluster would do: a document, what is put into it, and what comes out as text or XML.
+"""Simulate and explain scheduler runs on a copy of the CIB, with output as text or XML.
 
-It reads and changes documents in memory; the cluster is never touched.
+Everything happens in memory. The live cluster is never changed.
 """

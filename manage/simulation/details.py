@@ -1,7 +1,4 @@
-"""What the status of a simulation shows besides nodes and resources: attributes, fail counts, failed actions.
-
-It is that of `crm_mon`, made from the same document.
-"""
+"""Node attributes, fail counts and failed actions for `crm_simulate`, formatted as in `crm_mon`."""
 
 from __future__ import annotations
 
@@ -17,11 +14,11 @@ from manage.status.xml_output import add_status
 
 
 class Details:
-    """One reading of a `cib` element at a time (in seconds since the epoch)."""
+    """The detailed status of a simulated CIB at the Unix time `now`."""
 
     def __init__(self, root: Element, now: int, *, attributes: bool, failcounts: bool) -> None:
         self._status = status_of(Document(root), now)
-        # Only failures are asked for: what never failed is not listed.
+        # List only resources that have a fail count.
         self._status.history = [
             (node, [view for view in views if view.fail_count]) for node, views in self._status.history
         ]
@@ -33,7 +30,7 @@ class Details:
         self._options = ShowOptions(sections=sections, inactive=True)
 
     def lines(self) -> list[str]:
-        """The parts that come after nodes and resources, as text."""
+        """Return the text sections that follow the node and resource lists."""
         status, options = self._status, self._options
         blocks = [*attribute_blocks(status, options), *history_blocks(status, options)]
         failures = [Item(failure_detail(failure)) for failure in status.failures] if options.shows("failures") else []
@@ -47,5 +44,5 @@ class Details:
         return lines
 
     def add_to(self, tag: XmlTag) -> None:
-        """Put the whole status into an element."""
+        """Add the complete status to an XML output element."""
         add_status(tag, self._status, self._options)

@@ -1,6 +1,6 @@
-"""The document of a simulation as one that can be changed: read with all that is to be said about it.
+"""Parse, validate and upgrade the input CIB of a simulation into a modifiable tree.
 
-This loads lxml, which a simulation does without where the document is only looked at.
+This module imports lxml, which read-only simulations avoid.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from ipc import exit_codes
 from manage.ground.failure import Failure
 
 _SHOWN_MAX = 20
-"""Of the mistakes in a document."""
+"""The maximum number of validation errors to show."""
 _NO_VALIDATION = (
     'Schema validation of configuration is disabled (support for validate-with set to "none" is deprecated and '
     "will be removed in a future release)"
@@ -22,9 +22,9 @@ _NO_VALIDATION = (
 
 
 def read_document(name: str, data: bytes) -> tuple[Element, list[str]]:
-    """Return the `cib` element of what was read, and what people must be told of it. `name`: where it was read.
+    """Return the upgraded `cib` element and any warnings. `name` identifies the source in messages.
 
-    Raises Failure where it is unusable.
+    Raises Failure if the CIB is invalid.
     """
     try:
         root = parse_cib(data, name)

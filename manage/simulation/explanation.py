@@ -1,8 +1,6 @@
-"""Why a resource is where it is, and why not elsewhere, in words: `crm_simulate --explain`.
+"""Format the explanation of a resource's placement for `crm explain` and `crm_simulate --explain`.
 
-The answer is the first line; then follows what it rests on, node by node and action by action.
-
-A person who is woken at night reads the first line, and the lines that say what to do; all else is below.
+The first line gives the answer, followed by any advice. The details for each node and action come last.
 """
 
 from __future__ import annotations
@@ -21,7 +19,7 @@ from pengine.explain.values import ActionView, ActionWait, Explanation, NodeScor
 from pengine.run.working import Cluster
 
 _FAILURES = frozenset({"migration-threshold", "failed-there", "not-installed", "hard-error", "stop-failure"})
-"""Kinds of reasons that a cleanup takes away, on one node or on all."""
+"""The reason types that a resource cleanup removes."""
 _OF_RECORDS = _FAILURES | {"masked-probe-failure"}
 _UNCLEAN = ("unclean", "unclean-fenced")
 
@@ -43,9 +41,9 @@ _VERDICTS = {
 
 
 def explain(cluster: Cluster, name: str, node: str) -> list[str]:
-    """Return the lines about a resource and all its parts, for one node or (empty) for all.
+    """Explain the placement of a resource and its children, for one node or for all if `node` is empty.
 
-    The cluster has been decided about, and its graph was built. Raises Failure where there is no such resource or node.
+    The scheduler must already have built the transition graph. Raises Failure for an unknown resource or node.
     """
     try:
         return text_lines(engine.explain(cluster, name, node or None))
@@ -72,7 +70,7 @@ def text_lines(explanation: Explanation) -> list[str]:
 
 
 def _summary(explanation: Explanation) -> str:
-    """Say of a group, clone or bundle in one line where its parts are."""
+    """Return a one-line summary of where the members of a group, clone or bundle run."""
     parts = explanation.parts
     places: dict[str, list[str]] = {}
     missing = []
@@ -128,12 +126,12 @@ def because(part: PartView) -> str:
 
 
 def node_by_node(reasons: list[Reason], identifier: str) -> str:
-    """Return what keeps a resource off each node, as a list of clauses."""
+    """Return the reasons that exclude a resource from each node, joined by semicolons."""
     return "; ".join(_on_node(reason, identifier) for reason in _together(reasons))
 
 
 def _together(reasons: list[Reason]) -> list[Reason]:
-    """Name the nodes in one reason where the same failure keeps a resource from several."""
+    """Merge identical failures on several nodes into one reason that lists those nodes."""
     found: dict[bytes, Reason] = {}
     for reason in reasons:
         key = encode(replace(reason, node="") if reason.kind in _OF_RECORDS else reason)
@@ -164,7 +162,7 @@ def _part_lines(part: PartView) -> list[str]:
 
 
 def _anywhere(reasons: list[Reason]) -> list[Reason]:
-    """What failed on several nodes is cleaned up on all of them at once."""
+    """Drop the node from failures that occurred on several nodes, so that one cleanup command covers them all."""
     several = {reason.kind for reason in reasons if sum(other.kind == reason.kind for other in reasons) > 1}
     return [
         replace(reason, node="") if reason.kind in several and reason.kind in _OF_RECORDS else reason
@@ -173,7 +171,7 @@ def _anywhere(reasons: list[Reason]) -> list[Reason]:
 
 
 def ways_out(part: PartView, *, on_one_node: bool = False) -> list[Remedy]:
-    """Return the advice that would let a part run: anywhere, or on the one node that it was explained for."""
+    """Return the remedies that would let a resource run, on any node or on the node that was explained."""
     reasons = _reasons_on_node(part) if on_one_node else _anywhere(part.causes)
     told = dict.fromkeys(remedy(reason, part.id) for reason in reasons)
     return [found for found in told if found is not None]
@@ -185,7 +183,7 @@ def _remedies(reasons: list[Reason], identifier: str, indent: str) -> list[str]:
 
 
 def _once(reasons: list[Reason]) -> list[Reason]:
-    """Without those that another one of their kind says with more: a failed operation may stand in two records."""
+    """Drop failure reasons that duplicate a more detailed one. A failed operation can have two history entries."""
     said = {(each.kind, each.subject) for each in reasons if each.detail}
     return [
         each for each in reasons if each.detail or each.kind not in _OF_RECORDS or (each.kind, each.subject) not in said
@@ -236,7 +234,7 @@ def _action_name(task: str, resource: str | None, node: str | None, interval_ms:
 
 
 def _about_node(explanation: Explanation) -> list[str]:
-    """Answer why a resource is, or is not, on one node."""
+    """Return the lines that explain why a resource does or does not run on one node."""
     node = explanation.node
     lines: list[str] = []
     for part in explanation.parts:

@@ -1,7 +1,7 @@
-"""The words for the reasons of `pengine.explain.values`: what is so, and what would change it.
+"""Message and remedy templates for the scheduler's placement reasons (`pengine.explain.values`).
 
-Fields in braces are those of the reason; {id} is the resource that is explained. An empty remedy: nothing that a
-person could or should do about this alone. A remedy has the form `Instruction [command|argument|argument]`.
+Placeholders are fields of the reason, and {id} is the resource being explained. A remedy has the form `Instruction
+[command|argument|argument]`. It is empty if the reason calls for no action by itself.
 """
 
 from __future__ import annotations
@@ -277,7 +277,7 @@ _CONTRIBUTIONS = {
     "not-run": "nothing runs it",
     "multiple-active": "it was active several times",
 }
-"""By source; all others are results of operations, told with the operation's id."""
+"""The description of each score source. Any other source is an operation result, shown with the operation's ID."""
 
 _ACTIONS = {
     "probe": "whether it runs on {node} is not known yet",
@@ -340,7 +340,7 @@ TASKS = {
 
 
 def cause(reason: Reason, identifier: str) -> str:
-    """Return what a reason says, as a clause without a full stop."""
+    """Describe a placement reason as a clause without a full stop."""
     for table in (_CAUSES, _OBSTACLES):
         if reason.kind in table:
             return _fill(table[reason.kind][0], reason, identifier)
@@ -350,7 +350,7 @@ def cause(reason: Reason, identifier: str) -> str:
 
 
 def remedy(reason: Reason, identifier: str) -> Remedy | None:
-    """Return what would change it; None where there is nothing to be done about it."""
+    """Return the remedy for a placement reason, or None if there is none."""
     text = next((table[reason.kind][1] for table in (_CAUSES, _OBSTACLES) if reason.kind in table), "")
     if not text:
         return None
@@ -362,7 +362,7 @@ def remedy(reason: Reason, identifier: str) -> Remedy | None:
 
 
 def contribution(source: str, constraint: str, amount: str) -> str:
-    """Return one change of a score in words."""
+    """Describe one contribution to a node's score, such as `+100 location web-on-n1`."""
     text = _CONTRIBUTIONS.get(source)
     if text is None:
         words = f"operation {constraint} ({source})"
@@ -374,14 +374,14 @@ def contribution(source: str, constraint: str, amount: str) -> str:
 
 
 def why(reason: Reason, identifier: str) -> str:
-    """Return why an action exists."""
+    """Describe why an action was scheduled."""
     if reason.kind in _ACTIONS:
         return _fill(_ACTIONS[reason.kind], reason, identifier)
     return cause(reason, identifier)
 
 
 def relation(reason: Reason) -> str:
-    """Return what makes one action wait for another; empty where that needs no words."""
+    """Describe why one action waits for another. Return an empty string if no explanation is needed."""
     return _fill(_RELATIONS[reason.kind], reason, "")
 
 
@@ -399,7 +399,7 @@ def _fill(text: str, reason: Reason, identifier: str) -> str:
         constraint_by=f" (constraint {constraint})" if constraint else "",
         said=f": {reason.detail}" if reason.detail else "",
         words=f": {reason.said}" if reason.said else "",
-        # a failure that counts as infinitely many is no question of how often
+        # An infinite fail count is not a number of failures, so omit it.
         often="" if "INFINITY" in reason.detail else f" ({reason.detail}, which reaches its migration-threshold)",
         others=f", the best (others: {reason.subject})" if reason.subject else "",
     )

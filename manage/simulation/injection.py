@@ -1,4 +1,4 @@
-"""Puts what somebody wants to see the consequences of into a document."""
+"""Apply hypothetical node, ticket, quorum and operation events to a simulated CIB."""
 
 from __future__ import annotations
 
@@ -43,10 +43,10 @@ _WATCHDOG = "have-watchdog"
 
 
 def inject(root: Element, cluster: Cluster, injections: Injections) -> tuple[list[Modification], list[str]]:
-    """Change a document as asked; `cluster` is what it said before.
+    """Apply the injections to a CIB. `cluster` is its unpacked state before the change.
 
-    Returns what was done, in its order, and sentences about what could not be. Raises Failure, before anything is
-    changed, where a node is named that is not there.
+    Return the modifications in order, and messages for those that failed. An unknown node raises Failure before
+    anything is changed.
     """
     return _Injector(root, cluster, injections).run()
 
@@ -58,7 +58,7 @@ class _Injector:
         self._injections = injections
         self._status = StatusDocument(root)
         self._nodes = {node.name.lower(): (node.name, node.id) for node in cluster.nodes}
-        """Name and id of each node, by its name in small letters."""
+        """The name and ID of each node, keyed by lower-case name."""
         self._done: list[Modification] = []
         self._problems: list[str] = []
 
@@ -81,7 +81,7 @@ class _Injector:
         return self._done, self._problems
 
     def _check_nodes(self) -> None:
-        """A node that is up or fails is added; one that goes away, or had a result, must be known."""
+        """Reject unknown nodes that go offline or report a result. Unknown nodes that come up or fail are added."""
         added = {item.node.lower() for item in self._injections.nodes if item.action != OFFLINE}
         asked = [item.node for item in self._injections.nodes if item.action == OFFLINE]
         asked += [item.result.node for item in self._injections.results]
@@ -91,7 +91,7 @@ class _Injector:
                 raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}' in the document, which has: {known}")
 
     def _count_configuration(self) -> None:
-        """Count a change of the configuration in the document's version."""
+        """Increment the CIB's epoch after a configuration change."""
         number = self._root.get("epoch", "0")
         self._root.set("epoch", str(int(number) + 1 if is_number(number) else 1))
         self._root.set("num_updates", "0")
@@ -164,7 +164,7 @@ class _Injector:
         self._status.write_results(state, name, history, entries)
 
     def _find_resource(self, name: str) -> Resource | None:
-        """Return the primitive of this name, be it that of an instance or of all instances of a clone."""
+        """Return the primitive with this name, with or without a clone instance number."""
         found = self._cluster.by_id.get(name)
         if found is None:
             known_as = (resource for resource in self._cluster.by_id.values() if resource.kind == PRIMITIVE)
@@ -185,7 +185,7 @@ class _Injector:
 
 
 def _history(state: Element, name: str, resource: Resource) -> ResourceHistory:
-    """Return the history that a result continues, or the beginning of a new one under the name that was given."""
+    """Return a resource's operation history on a node, or a new empty history."""
     for element in state.iterfind("lrm/lrm_resources/lrm_resource"):
         if element.get("id") == name:
             return read_history(element)

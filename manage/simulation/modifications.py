@@ -1,4 +1,4 @@
-"""What somebody wants to see the consequences of: nodes, tickets, quorum, results of operations.
+"""The hypothetical events that can be injected into a simulation, and their command-line syntax.
 
 Source: Pacemaker Administration, "Simulating cluster activity with crm_simulate".
 """
@@ -18,7 +18,7 @@ GRANTING, REVOKING, STANDBY, ACTIVATING = "Granting", "Revoking", "Standby", "Ac
 
 
 class NodeModified(msgspec.Struct, eq=False):
-    """A node is said to be online, offline or failing."""
+    """A simulated node event: the node comes online, goes offline or fails."""
 
     action: str
     node: str
@@ -32,7 +32,7 @@ class TicketModified(msgspec.Struct, eq=False):
 
 
 class ResultInjected:
-    """An operation is said to have had a result; `spec` as it was given."""
+    """A simulated operation result. `spec` is the original command-line text."""
 
     __slots__ = ("result", "spec")
 
@@ -45,7 +45,7 @@ Modification = NodeModified | TicketModified | ResultInjected | AttributeWritten
 
 
 class Injections:
-    """What is to be put in. Empty texts: quorum and watchdog stay as they are."""
+    """All events to inject into a simulation. An empty `quorum` or `watchdog` leaves that setting unchanged."""
 
     __slots__ = ("nodes", "quorum", "results", "tickets", "watchdog")
 
@@ -81,7 +81,7 @@ def parse_operation(spec: str) -> OperationFailure:
 
 
 def parse_flag(option: str, value: str) -> str:
-    """Return a value of --quorum or --watchdog as it was given. Raises UsageError."""
+    """Validate the boolean value of --quorum or --watchdog and return it unchanged. Raises UsageError."""
     if not is_true(value) and not is_false(value):
         raise UsageError(f"Option {option} has the value '{value}', expected 'true' or 'false' (or 1, 0, yes, no)")
     return value

@@ -1,4 +1,4 @@
-"""What the cluster would do if a node were lost now, and what of that nobody wants."""
+"""Predict how the cluster would react to a node failure, and identify harmful consequences."""
 
 from __future__ import annotations
 
@@ -21,16 +21,16 @@ from pengine.unpack import unpack_element
 
 
 class Loss(Struct, frozen=True):
-    """The consequences."""
+    """The predicted consequences of losing a node."""
 
     plans: list[str]
-    """What is done to resources: `move db from n1 to n2`."""
+    """The planned resource actions, such as `move db from n1 to n2`."""
     unwanted: list[str]
-    """What speaks against it."""
+    """Harmful consequences, such as loss of quorum or resources that stay stopped."""
 
 
 def loss_of(data: bytes, node: str) -> Loss:
-    """What follows when a node is lost; `data` is the CIB. Raises Failure where it is unusable."""
+    """Simulate the loss of a node in the CIB `data`. Raises Failure if the CIB is invalid."""
     root, _ = read_document("the configuration", data)
     as_run = is_of_pacekeeper(root)
 
@@ -48,18 +48,18 @@ def loss_of(data: bytes, node: str) -> Loss:
 
 
 def losing(cluster: Cluster, node: str) -> Injections:
-    """What says that a node is lost, and with it the quorum where the others are too few."""
+    """Return the injections that simulate a node's failure, including any resulting loss of quorum."""
     lost = Injections()
     found = cluster.node_by_name.get(node.lower())
     if found is not None and (connection := found.connection) is not None:
-        # It has no vote, and is lost by the failure of its connection.
+        # A remote node has no vote. Simulate its loss as a failure of its connection.
         holders = connection.found.running_on
         lost.results += (ResultInjected(f"{connection.id}_monitor_30000@{each.name}=1") for each in holders)
         return lost
     lost.nodes.append(NodeModified(FAILING, node))
     members = [each for each in cluster.nodes if not each.is_remote_kind]
     others = [each for each in members if each.online and each.name.lower() != node.lower()]
-    # Two nodes go by fencing alone.
+    # A two-node cluster keeps quorum and relies on fencing.
     if len(members) > 2 and 2 * len(others) <= len(members):
         lost.quorum = "false"
     return lost

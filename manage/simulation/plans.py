@@ -1,4 +1,4 @@
-"""What a decision does, a few words for each plan: `move db from n1 to n2`. Every sentence is made of these."""
+"""Describe the steps of a transition in short phrases, such as `move db from n1 to n2`."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from typing import NamedTuple
 from manage.simulation.summary import ResourceChange, TransitionSummary
 
 INTERRUPTING = ("stop", "demote", "move", "restart", "recover", "re-promote", "migrate", "fence", "shut down")
-"""The verbs of plans that interrupt something that runs."""
+"""The step types that interrupt a running resource."""
 BLOCKED = " (blocked)"
-"""How plans end that can't be carried out now."""
+"""The suffix for a step that cannot currently be executed."""
 
 
 class PlannedStep(NamedTuple):
-    """One step of a decision. Logic uses the fields; `text` and `impact` are only displayed."""
+    """One step of a transition. Logic uses the typed fields; `text` and `impact` are only displayed."""
 
     action: str
     """`fence`, or the scheduler's name for a change in lower case, such as `move`."""
@@ -36,7 +36,7 @@ class PlannedStep(NamedTuple):
 
 
 def planned_steps(summary: TransitionSummary) -> list[PlannedStep]:
-    """Return all steps of a decision, fencing first."""
+    """Return all steps of a transition, fencing first."""
     steps = []
     for node in summary.nodes:
         text = f"fence {node.name}" + (f" ({node.reason})" if node.reason else "")
@@ -49,12 +49,12 @@ def planned_steps(summary: TransitionSummary) -> list[PlannedStep]:
 
 
 def plans(summary: TransitionSummary) -> list[str]:
-    """Return the text of each step of a decision."""
+    """Return the text of each step of a transition."""
     return [step.text for step in planned_steps(summary)]
 
 
 def plan(change: ResourceChange) -> str:
-    """What happens to a resource, with a full verb and where."""
+    """Describe a resource change, such as `move db from n1 to n2`."""
     verb, name, origin, destination = change.change.lower(), change.resource, change.origin, change.destination
     if origin is not None and destination is not None and origin != destination:
         text = f"{verb} {name} from {origin} to {destination}"

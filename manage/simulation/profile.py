@@ -1,4 +1,4 @@
-"""How long the policy engine takes for each document in a directory (`crm_simulate --profile`)."""
+"""Measure the scheduler's run time for each CIB in a directory (`crm_simulate --profile`)."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ from pengine.unpack import unpack_element
 
 
 def profile(directory: str, repeat: int) -> list[tuple[str, float]]:
-    """Return each XML file of a directory and the processor time in seconds that all repetitions took.
+    """Return each XML file in a directory with the total CPU seconds of `repeat` scheduler runs.
 
-    Raises Failure where the directory or a file can't be read, or a file is no valid configuration.
+    Raises Failure if a file is unreadable or invalid.
     """
     try:
         names = sorted(name for name in os.listdir(directory) if name.endswith(".xml"))
@@ -39,5 +39,5 @@ def _measured(path: str, repeat: int) -> tuple[str, float]:
             cluster = read_cluster(unpack_element(root, zone_here()), now, sanitized=True)
             decide(cluster)
             build_graph(cluster)
-        gc.collect(0)  # the command runs without the collector
+        gc.collect(0)  # The command disables automatic garbage collection.
     return path, time.process_time() - begin

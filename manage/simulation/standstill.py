@@ -1,4 +1,4 @@
-"""Why resources that should run do not, in the words of an explanation, and which of them only wait for another one."""
+"""Explain why resources are not running, and identify those that only wait for another resource."""
 
 from __future__ import annotations
 
@@ -13,27 +13,27 @@ from pengine.explain.values import FAILURE_KINDS, PartView
 from pengine.run.working import Cluster, Resource
 
 _OF_ANOTHER = frozenset({"blocked-by", "no-node", "no-partner", "with-nowhere", "with-nowhere-role"})
-"""Kinds of reasons whose subject is the resource that is waited for."""
+"""The reason types whose subject is a resource that the explained resource depends on."""
 
 
 PLANNED = "planned"
-"""Kind: nothing is in the way, the cluster has only not come to it yet."""
+"""The reason type for a resource whose start is scheduled but has not run yet."""
 
 
 class Standstill(Struct, frozen=True):
-    """Why one resource does not run."""
+    """The reason why a resource is not running, with a remedy."""
 
     text: str
     remedy: Remedy | None
-    """None: nothing, or several things."""
+    """None unless exactly one remedy applies."""
     kind: str
-    """Of the reason at the bottom (`pengine.explain.values.Reason`), or PLANNED."""
+    """The type of the root cause (see `pengine.explain.values.Reason`), or `PLANNED`."""
     behind: str = ""
-    """Another one of those that were asked about: what keeps that one from running keeps this one, too."""
+    """The ID of another queried resource that blocks this one, if any."""
 
 
 def standstills(cluster: Cluster, names: Iterable[str]) -> dict[str, Standstill]:
-    """Explain each of the resources; the cluster has been decided about, and its graph was built."""
+    """Return why each named resource is not running. The scheduler must already have built the transition graph."""
     views: dict[str, PartView] = {}
     for name in names:
         try:

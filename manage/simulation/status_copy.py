@@ -1,4 +1,4 @@
-"""A copy of the cluster's status that a person changes to see what would follow."""
+"""An editable copy of the cluster status for what-if simulations."""
 
 from __future__ import annotations
 
@@ -24,21 +24,21 @@ from pengine.unpack import unpack_element
 
 
 class StatusCopy:
-    """A document whose status is changed. `origin` says where it was read; `changes` what was done, in words."""
+    """A CIB with a simulated status. `origin` names its source, and `changes` describes the injected events."""
 
     def __init__(self, origin: str, data: bytes) -> None:
-        """Raises Failure where the document is no valid configuration."""
+        """Parse the CIB `data`. Raises Failure if it is invalid."""
         self.origin = origin
         self.changes: list[str] = []
         self._root, self.warnings = read_document(origin, data)
 
     def cluster(self) -> Cluster:
-        """What the policy engine reads in it, not decided about yet."""
+        """Return the scheduler's model of this copy, before any placement."""
         state = unpack_element(self._root, zone_here(), as_run=is_of_pacekeeper(self._root))
         return read_cluster(state, int(time.time()), sanitized=True)
 
     def change(self, injections: Injections, words: str) -> list[str]:
-        """Put something in; returns what could not be. Raises Failure for a node that is not there."""
+        """Inject events, and return messages for those that failed. Raises Failure for an unknown node."""
         return self._put_in(self.cluster(), injections, words)
 
     def _put_in(self, cluster: Cluster, injections: Injections, words: str) -> list[str]:
@@ -48,7 +48,7 @@ class StatusCopy:
         return problems
 
     def lose(self, node: str) -> None:
-        """Let a node be lost. Raises Failure where it is not there."""
+        """Simulate the failure of a node. Raises Failure for an unknown node."""
         cluster = self.cluster()
         self._put_in(cluster, losing(cluster, node), f"node {node} unclean")
 
@@ -69,11 +69,11 @@ class StatusCopy:
 
     @property
     def document(self) -> bytes:
-        """The status with the configuration that it was read with."""
+        """The serialised CIB, with the simulated status and the original configuration."""
         return to_line(self._root).encode()
 
     def under(self, cib: Element) -> bytes:
-        """The status in the place of that of another document."""
+        """Return `cib` serialised with this copy's status and quorum instead of its own."""
         changed = clone(cib)
         for child in children(changed):
             if child.tag == "status":

@@ -1,6 +1,6 @@
-"""Writes into the status of a document what a simulation, or a person, says has happened there.
+"""Record simulated and injected events in the status section of a CIB.
 
-Each thing that is written counts in the document's version as a change of its own, as in a cluster.
+As in a real cluster, each update increments the CIB version.
 """
 
 from __future__ import annotations
@@ -13,18 +13,18 @@ from pengine.simulation.carry_out import DOWN
 from pengine.simulation.events import AttributeWritten, Change, HistoryWritten, NodeDown
 
 ORIGIN = "crm_simulate"
-"""What entries name as their origin."""
+"""The `crm-debug-origin` of simulated entries."""
 
 
 def write_changes(root: Element, changes: list[Change]) -> None:
-    """Write what a simulation changed into the document that it was made for."""
+    """Write the results of a simulated transition into its input CIB."""
     status = StatusDocument(root)
     for change in changes:
         if isinstance(change, HistoryWritten):
             state = status.node_state(change.node_name, change.node_id)
             status.write_results(state, change.node_name, change.history, change.entries)
         elif isinstance(change, AttributeWritten):
-            # Counted together with the result that it belongs to.
+            # This shares one version increment with its operation result.
             set_attribute(status.node_state(change.node_name, change.node_id), change.name, change.value)
         elif isinstance(change, NodeDown):
             state = status.node_state(change.node_name, change.node_id)
@@ -33,7 +33,7 @@ def write_changes(root: Element, changes: list[Change]) -> None:
 
 
 class StatusDocument:
-    """The status section of a document that is changed."""
+    """Edits the status section of a simulated CIB and updates its version."""
 
     def __init__(self, root: Element) -> None:
         self._root = root
@@ -41,12 +41,12 @@ class StatusDocument:
         self.section = found if found is not None else add_element(root, "status")
 
     def count(self) -> None:
-        """Count a change of the status in the document's version."""
+        """Increment the CIB's `num_updates`."""
         number = self._root.get("num_updates", "0")
         self._root.set("num_updates", str(int(number) + 1 if is_number(number) else 1))
 
     def node_state(self, name: str, identifier: str) -> Element:
-        """Return the state of a node; one that is missing is added."""
+        """Return a node's `node_state` element, creating it if necessary."""
         for state in self.section.iterchildren("node_state"):
             if state.get("uname", "").lower() == name.lower():
                 return state
@@ -54,7 +54,7 @@ class StatusDocument:
         return add_element(self.section, "node_state", id=identifier, uname=name)
 
     def update(self, element: Element, values: dict[str, str]) -> None:
-        """Set attributes of an element and count that, if it changes anything."""
+        """Set attributes of an element, and increment the CIB version if any changed."""
         if set_values(element, values):
             self.count()
 
@@ -70,7 +70,7 @@ class StatusDocument:
     def write_results(
         self, state: Element, node: str, history: ResourceHistory, entries: tuple[HistoryEntry, ...]
     ) -> None:
-        """Write new entries of a resource's history, in the place of those of the same ids; that counts once."""
+        """Add or replace entries in a resource's operation history, as one CIB update."""
         element = _history_element(state, history)
         for entry in entries:
             values = entry_values(entry, node)
@@ -80,7 +80,7 @@ class StatusDocument:
 
 
 def entry_values(entry: HistoryEntry, node: str) -> dict[str, str]:
-    """Return the attributes of an entry as they stand in a document."""
+    """Return the XML attributes of an operation history entry."""
     values = {
         "id": entry.id,
         "operation_key": entry.key,
@@ -106,7 +106,7 @@ def entry_values(entry: HistoryEntry, node: str) -> dict[str, str]:
 
 
 def set_attribute(state: Element, name: str, value: str) -> None:
-    """Give a transient attribute of a node a value."""
+    """Set a transient node attribute."""
     identifier = state.get("id", "")
     transient = _child(state, "transient_attributes", id=identifier)
     for pair in transient.iter("nvpair"):
@@ -118,7 +118,7 @@ def set_attribute(state: Element, name: str, value: str) -> None:
 
 
 def set_values(element: Element, values: dict[str, str]) -> bool:
-    """Set attributes; say whether that changed anything."""
+    """Set XML attributes, and return whether any changed."""
     changed = [name for name, value in values.items() if element.get(name) != value]
     for name in changed:
         element.set(name, values[name])
@@ -128,7 +128,7 @@ def set_values(element: Element, values: dict[str, str]) -> bool:
 def _history_element(state: Element, history: ResourceHistory) -> Element:
     listing = _child(_child(state, "lrm", id=state.get("id", "")), "lrm_resources")
     found = [item for item in state.iterfind("lrm/lrm_resources/lrm_resource") if item.get("id") == history.id]
-    if len(found) == 1:  # where a document has several, none of them is the one to continue
+    if len(found) == 1:  # With duplicate histories, start a new one.
         return found[0]
     values = {"id": history.id, "class": history.standard, "provider": history.provider, "type": history.type}
     return add_element(listing, "lrm_resource", **{name: value for name, value in values.items() if value is not None})

@@ -1,4 +1,4 @@
-"""What a transition does to nodes and resources: the "Transition Summary"."""
+"""Compute and format the "Transition Summary": the effect of a transition on nodes and resources."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ from pengine.vocabulary import (
 
 _WIDTH_MIN = 5
 _GAP = 2
-"""By how much the column of ids is wider than the id that made it wider: ids that are a little longer then fit too."""
+"""The padding that is added whenever a long ID widens the ID column."""
 
 
 class NodeChange:
-    """A node that is fenced. `launcher` is what it runs in, if it is a guest."""
+    """A planned fencing of a node. For a guest node, `launcher` is the resource that hosts it."""
 
     __slots__ = ("launcher", "node", "operation", "reason")
 
@@ -43,20 +43,20 @@ class NodeChange:
 
     @property
     def task(self) -> str:
-        """What happens to the node."""
+        """The action label, such as `Fence (reboot)`."""
         return f"Fence ({self.operation})"
 
     @property
     def name(self) -> str:
-        """The node's name; with a guest's what it runs in."""
+        """The node's display name, which for a guest node includes its hosting resource."""
         return self.node if self.launcher is None else f"{self.node} (resource: {self.launcher})"
 
 
 class ResourceChange:
-    """What happens to a primitive: `change` is the word for it; None: it is not active (`origin`), or will not be.
+    """The planned change of one primitive, such as Start, Move or Promote.
 
-    `old_role` and `new_role` are told (`with_roles`) where they are more than that it is started or not.
-    `reason` is why it must be; `blocked` says that it can't be done.
+    `origin` or `destination` is None if the resource is inactive before or after. `with_roles` is set if promotable
+    roles should be shown. `reason` explains the change, and `blocked` means that it cannot be executed.
     """
 
     __slots__ = (
@@ -92,14 +92,14 @@ class ResourceChange:
 
 
 class TransitionSummary(msgspec.Struct, eq=False):
-    """Everything that a transition does, in the order in which people are told."""
+    """All node and resource changes of a transition, in display order."""
 
     nodes: list[NodeChange]
     resources: list[ResourceChange]
 
 
 def summarize(cluster: Cluster) -> TransitionSummary:
-    """Return what the decision about a cluster does to nodes and resources."""
+    """Return the node and resource changes that a scheduler run has planned."""
     nodes = [
         _fencing(action, action.node)
         for action in reversed(cluster.actions)
@@ -112,9 +112,9 @@ def summarize(cluster: Cluster) -> TransitionSummary:
 
 
 def summary_lines(summary: TransitionSummary) -> list[str]:
-    """Return a line for each node that is fenced and each resource that changes.
+    """Return a line for each fenced node and each changed resource.
 
-    Nothing is said of fencing that has no reason, such as unfencing for a device that has changed.
+    Fencing actions without a reason, such as unfencing after a device change, are omitted.
     """
     lines = [f"  * {node.task} {node.name} '{node.reason}'" for node in summary.nodes if node.reason]
     id_width = _WIDTH_MIN
@@ -143,7 +143,7 @@ def _fencing(action: Action, node: Node) -> NodeChange:
 
 
 def _collect(resource: Resource, changes: list[ResourceChange]) -> None:
-    """Append the changes of a resource and of all below it."""
+    """Append the changes of a resource and its descendants."""
     if resource.work.resting:
         return
     if resource.kind != PRIMITIVE:
@@ -185,7 +185,7 @@ def _details(change: ResourceChange) -> str:
 
 
 class _Change:
-    """Finds the word for what happens to one primitive."""
+    """Classifies the scheduled actions of one primitive as Start, Stop, Move, Recover and so on."""
 
     def __init__(
         self, changes: list[ResourceChange], resource: Resource, current: Node | None, following: Node | None
@@ -205,7 +205,7 @@ class _Change:
         self._demote = self._first("demote", following)
 
     def _first(self, task: str, node: Node | None) -> Action | None:
-        """Return the oldest action of a task on a node; one that had no node yet counts."""
+        """Return the earliest action for a task on a node, including actions that have no node yet."""
         key = operation_key(self._resource.id, task)
         return next(iter(find_actions(self._resource, key, node)), None)
 
@@ -215,14 +215,14 @@ class _Change:
     def _tell(
         self, change: str, origin: Node | None, destination: Node | None, source: Action | None, reason: Action | None
     ) -> None:
-        """Append a change; `source` tells whether it can be done, `reason` why it must be."""
+        """Append a change. The action `source` determines whether it is blocked, and `reason` supplies its cause."""
         self._changes.append(ResourceChange(change, self._resource, origin, destination, source, reason))
 
     def _moving(self) -> bool:
         return self._current is not None and self._following is not None and self._current is not self._following
 
     def write(self) -> None:
-        """Append the change or changes, if anything happens."""
+        """Append the primitive's changes, if it has any."""
         if self._resource.found.orig_role == self._resource.placement.next_role:
             self._write_same_role()
         else:

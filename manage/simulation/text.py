@@ -1,4 +1,4 @@
-"""The answer of `crm_simulate` as text, in the layout of Pacemaker."""
+"""The text output of `crm_simulate`, in Pacemaker's layout."""
 
 from __future__ import annotations
 
@@ -37,36 +37,36 @@ _BULLET = "  * "
 
 
 class TextWriter:
-    """Collects the parts of an answer; with `quiet` only scores and utilization are in it."""
+    """Builds the text output of `crm_simulate` section by section. `quiet` omits headings, status and actions."""
 
     def __init__(self, *, quiet: bool) -> None:
         self._quiet = quiet
         self._lines: list[str] = []
 
     def text(self) -> str:
-        """The whole answer so far."""
+        """Return the output collected so far."""
         return "".join(f"{line}\n" for line in self._lines)
 
     def clock(self, line: str) -> None:
-        """Say which time it is taken to be; empty: the present, which needs no words."""
+        """Add the line that states the simulated time, if there is one."""
         if line and not self._quiet:
             self._lines.append(line)
 
     def current_status(self, status: ClusterStatus, details: Details | None) -> None:
-        """Show the status before anything is done."""
+        """Add the cluster status before the transition."""
         if self._quiet:
             return
         self._lines += _banner(status)
         self._status("Current cluster status:", status, details, pending=True)
 
     def revised_status(self, status: ClusterStatus, details: Details | None) -> None:
-        """Show the status afterwards."""
+        """Add the cluster status after the transition."""
         if not self._quiet:
             self._begin("Revised Cluster Status:")
             self._status("", status, details, pending=False)
 
     def modifications(self, injections: Injections, done: list[Modification]) -> None:
-        """Show what was put in."""
+        """Add the list of injected events."""
         if self._quiet:
             return
         self._begin("Performing Requested Modifications:")
@@ -77,7 +77,7 @@ class TextWriter:
         self._lines += [_BULLET + _modification(item) for item in done]
 
     def scores(self, cluster: Cluster, *, scores: bool, utilization: bool) -> None:
-        """Show what the nodes got for each resource, what they can hold, and what is said in between."""
+        """Add allocation scores and utilization, interleaved with the scheduler's notices."""
         titles = [title for title, shown in (("Assignment Scores", scores), ("Utilization", utilization)) if shown]
         if not self._quiet:
             self._begin(" and ".join(titles) + (" Information:" if utilization else ":"))
@@ -95,25 +95,25 @@ class TextWriter:
                 self._lines.append(bullet + _amounts_text(told))
 
     def summary(self, summary: TransitionSummary) -> None:
-        """Show what is to be done."""
+        """Add the transition summary."""
         if not self._quiet:
             self._begin("Transition Summary:")
             self._lines += summary_lines(summary)
 
     def explanation(self, lines: list[str]) -> None:
-        """Show why a resource is to be where."""
+        """Add the explanation of a resource's placement."""
         if not self._quiet:
             self._begin("Explanation:")
         self._lines += lines
 
     def transition(self, events: list[Event]) -> None:
-        """Show what was done, step by step."""
+        """Add the actions of the simulated transition."""
         if not self._quiet:
             self._begin("Executing Cluster Transition:")
             self._lines += event_lines(events)
 
     def timings(self, timings: list[tuple[str, float]]) -> None:
-        """Show how long each file took, in seconds."""
+        """Add the scheduler's run time for each profiled file."""
         if not self._quiet:
             self._begin("Timings:")
         bullet = "" if self._quiet else _BULLET
@@ -133,7 +133,7 @@ class TextWriter:
 
 
 def status_lines(status: ClusterStatus, *, pending: bool) -> list[str]:
-    """Return the list of nodes, if there are any, and that of all resources, as `crm_mon` has them."""
+    """Return the node and resource lists in the format of `crm_mon`."""
     options = ShowOptions(inactive=True, pending=pending)
     blocks = [*(node_blocks(status, options) if status.nodes else ()), *resource_blocks(status, options)]
     return "\n".join(f"  * {block.title}:\n{item_lines(block.items, 2)}" for block in blocks).splitlines()

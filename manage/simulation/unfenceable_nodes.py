@@ -1,4 +1,4 @@
-"""Which nodes nothing could fence, by the configuration alone: no device is asked."""
+"""Find the nodes that cannot be fenced, from the configuration alone and without querying devices."""
 
 from __future__ import annotations
 
@@ -9,6 +9,6 @@ from manage.configuration.fencing_check import unreached_nodes
 
 
 def out_of_reach(document: Document) -> frozenset[str]:
-    """Their names. A member's own watchdog reaches it, too."""
+    """Return the names of the nodes that neither a device nor a watchdog can fence."""
     fencing = devices_of(document, concurrent=True, watchdog_ms=cluster_options(document).watchdog_timeout_ms)
     return frozenset(unreached_nodes(fencing, list(voters(document)), fenceable_nodes(document)))

@@ -1,4 +1,4 @@
-"""The answer of `crm_simulate` as XML, with the elements of Pacemaker's api/crm_simulate schema."""
+"""The XML output of `crm_simulate`, following Pacemaker's api/crm_simulate schema."""
 
 from __future__ import annotations
 
@@ -22,26 +22,26 @@ from pengine.simulation.events import (
 
 
 class XmlWriter:
-    """Puts the parts of an answer into the envelope."""
+    """Builds the XML output of `crm_simulate` section by section."""
 
     def __init__(self, root: XmlTag) -> None:
         self._root = root
 
     def clock(self, line: str) -> None:
-        """Nothing: the time is told as text only."""
+        """Do nothing, because the simulated time appears only in text output."""
 
     def current_status(self, status: ClusterStatus, details: Details | None) -> None:
-        """Add the status before anything is done."""
+        """Add the cluster status before the transition."""
         assert details is not None
         details.add_to(self._root.add("cluster_status"))
 
     def revised_status(self, status: ClusterStatus, details: Details | None) -> None:
-        """Add the status afterwards."""
+        """Add the cluster status after the transition."""
         assert details is not None
         details.add_to(self._root.add("revised_cluster_status"))
 
     def modifications(self, injections: Injections, done: list[Modification]) -> None:
-        """Add what was put in."""
+        """Add the list of injected events."""
         tag = self._root.add("modifications", quorum=injections.quorum or None, watchdog=injections.watchdog or None)
         for item in done:
             if isinstance(item, NodeModified):
@@ -54,7 +54,7 @@ class XmlWriter:
                 _attribute(tag, item)
 
     def scores(self, cluster: Cluster, *, scores: bool, utilization: bool) -> None:
-        """Add what the nodes got for each resource, and what they can hold."""
+        """Add allocation scores and utilization."""
         parts = [name for name, shown in (("allocations", scores), ("utilizations", utilization)) if shown]
         tag = self._root.add("_".join(parts))
         position = 0
@@ -67,7 +67,7 @@ class XmlWriter:
                 _amounts(tag, told)
 
     def summary(self, summary: TransitionSummary) -> None:
-        """Add what is to be done."""
+        """Add the transition summary."""
         tag = self._root.add("actions")
         for node in summary.nodes:
             if node.reason:
@@ -76,7 +76,7 @@ class XmlWriter:
             _resource_change(tag, change)
 
     def transition(self, events: list[Event]) -> None:
-        """Add what was done, step by step."""
+        """Add the actions of the simulated transition."""
         tag = self._root.add("transition")
         for event in events:
             if isinstance(event, PseudoActionDone):
@@ -92,7 +92,7 @@ class XmlWriter:
                 _attribute(tag, event)
 
     def timings(self, timings: list[tuple[str, float]]) -> None:
-        """Add how long each file took, in seconds."""
+        """Add the scheduler's run time for each profiled file."""
         tag = self._root.add("timings")
         for name, seconds in timings:
             tag.add("timing", file=name, duration=f"{seconds:f}")
@@ -115,7 +115,7 @@ def _amounts(tag: XmlTag, told: FreeCapacity | Use) -> None:
     else:
         below = tag.add("utilization", resource=told.resource, node=told.node, function="pcmk__assign_resource")
     for name, value in sorted(told.amounts.items()):
-        # What is no name in XML, because it begins with a digit or so, gets a mark in front.
+        # Prefix an underscore if the name does not start with a letter, to make it a valid XML name.
         below.add(name if name[:1].isalpha() else f"_{name}", str(value))
 
 
