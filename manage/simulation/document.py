@@ -36,7 +36,7 @@ def read_document(name: str, data: bytes) -> tuple[Element, list[str]]:
         sentences = [report.sentence() for report in located(errors[:_SHOWN_MAX], root, data, name)]
         if len(errors) > _SHOWN_MAX:
             sentences.append(f"and {len(errors) - _SHOWN_MAX} more")
-        raise Failure(exit_codes.CONFIG, f"{name} is no valid configuration", tuple(sentences))
+        raise Failure(exit_codes.CONFIG, f"{name} is not a valid configuration", tuple(sentences))
     told = [_NO_VALIDATION] if root.get("validate-with") == "none" else []
     try:
         root, changes = in_present_form(root)

@@ -25,17 +25,17 @@ _UNCLEAN = ("unclean", "unclean-fenced")
 
 _VERDICTS = {
     "stays": "{id} runs{role} on {target}",
-    "starts": "{id} is started{role} on {target}",
-    "moves": "{id} moves{role} from {current} to {target}",
-    "migrates": "{id} moves live from {current} to {target}",
-    "restarts": "{id} is restarted{role} on {target}",
-    "recovers": "{id} is recovered{role} on {target}",
-    "reloads": "{id} is reloaded on {target}",
-    "promotes": "{id} is promoted on {target}",
-    "demotes": "{id} is demoted on {target}",
-    "stops": "{id} is stopped on {current}",
+    "starts": "{id} will start{role} on {target}",
+    "moves": "{id} will move{role} from {current} to {target}",
+    "migrates": "{id} will live-migrate from {current} to {target}",
+    "restarts": "{id} will restart{role} on {target}",
+    "recovers": "{id} will be recovered{role} on {target}",
+    "reloads": "{id} will be reloaded on {target}",
+    "promotes": "{id} will be promoted on {target}",
+    "demotes": "{id} will be demoted on {target}",
+    "stops": "{id} will stop on {current}",
     "stopped": "{id} is stopped",
-    "waits": "{id} is stopped: it can't start on {target}",
+    "waits": "{id} is stopped: it cannot start on {target}",
     "kept": "{id} is left as it is{where}",
 }
 
@@ -85,7 +85,7 @@ def _summary(explanation: Explanation) -> str:
     if not places:
         return f"{explanation.id} is stopped because {because(decisive)}"
     where = "; ".join(f"{node}: {', '.join(names)}" for node, names in places.items())
-    text = f"{explanation.id} is placed so: {where}"
+    text = f"{explanation.id} is placed on {where}"
     if missing:
         text += f"; not running: {', '.join(missing)}"
     if decisive.destination is None and decisive.failure is not None:
@@ -114,7 +114,7 @@ def _headline(part: PartView) -> str:
 
 def because(part: PartView) -> str:
     if not part.causes:
-        return "nothing speaks against it"
+        return "nothing prevents it"
     if part.causes[0].kind == "no-usable-node":
         told = node_by_node(part.causes[1:], part.id)
         return f"no node can run it: {told}" if told else "there is no node that could run it"
@@ -153,7 +153,7 @@ def _part_lines(part: PartView) -> list[str]:
     if part.promotion is not None:
         lines += _remedies([part.promotion], part.id, "  ")
     lines += _remedies(_anywhere(part.causes), part.id, "  ")
-    lines += [f"  Without effect, because it would have left no node: colocation {name}" for name in part.ignored]
+    lines += [f"  Colocation {name} was ignored, because it would have excluded every node" for name in part.ignored]
     for view in part.nodes:
         lines += _node_lines(view, part.id)
     for action in part.actions:
@@ -191,8 +191,8 @@ def _once(reasons: list[Reason]) -> list[Reason]:
 
 
 def _node_lines(view: NodeScore, identifier: str) -> list[str]:
-    score = "no entry" if view.score is None else f"score {format_score(view.score)}"
-    marks = [word for word, holds in (("chosen", view.chosen), ("it is there now", view.current)) if holds]
+    score = "no score" if view.score is None else f"score {format_score(view.score)}"
+    marks = [word for word, holds in (("chosen", view.chosen), ("current node", view.current)) if holds]
     title = f"  {view.node}: {score}" + (f" ({', '.join(marks)})" if marks else "")
     lines = [title]
     for reason in _once(view.obstacles):
@@ -209,10 +209,10 @@ def _node_lines(view: NodeScore, identifier: str) -> list[str]:
 def _action_lines(action: ActionView, identifier: str) -> list[str]:
     title = _action_name(action.task, action.resource, action.node, action.interval_ms)
     if action.impossible:
-        lines = [f"  Can't be done: {title}"]
+        lines = [f"  Blocked: {title}"]
         lines += [f"    because {cause(reason, identifier)}" for reason in action.impossible]
         return lines + _remedies(action.impossible, identifier, "      ")
-    lines = [f"  To do: {title}", f"    because {why(action.why, identifier)}"]
+    lines = [f"  Planned: {title}", f"    because {why(action.why, identifier)}"]
     return lines + [f"    after {_wait_text(wait)}" for wait in action.waits]
 
 
@@ -242,7 +242,7 @@ def _about_node(explanation: Explanation) -> list[str]:
         if lines:
             lines.append("")
         if view is None:
-            lines.append(f"{part.id} has nothing to do with {node}.")
+            lines.append(f"{part.id} was not considered for {node}.")
             continue
         lines.append(_node_answer(part, view))
         lines += _remedies(_reasons_on_node(part), part.id, "  ")

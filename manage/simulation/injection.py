@@ -88,7 +88,7 @@ class _Injector:
         for name in asked:
             if name.lower() not in self._nodes and name.lower() not in added:
                 known = ", ".join(sorted((node.name for node in self._cluster.nodes), key=node_name_key))
-                raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}' in the document, which has: {known}")
+                raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}' in the CIB; nodes: {known}")
 
     def _count_configuration(self) -> None:
         """Increment the CIB's epoch after a configuration change."""
@@ -98,7 +98,7 @@ class _Injector:
 
     def _section(self, tag: str) -> Element:
         configuration = self._root.find("configuration")
-        assert configuration is not None, "a document that conforms to the schema has it"
+        assert configuration is not None, "a valid CIB has a configuration section"
         found = configuration.find(tag)
         return found if found is not None else add_element(configuration, tag)
 

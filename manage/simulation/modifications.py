@@ -69,9 +69,9 @@ def parse_operation(spec: str) -> OperationFailure:
     if not at or not equals or not node:
         raise UsageError(f"Invalid operation spec: {spec}: {expected}")
     if not is_number(rc) or int(rc) > 255:
-        raise UsageError(f"Invalid operation spec: {spec}: the result '{rc}' is no number from 0 to 255; {expected}")
+        raise UsageError(f"Invalid operation spec: {spec}: the result '{rc}' is not a number from 0 to 255; {expected}")
     if not is_number(interval):
-        raise UsageError(f"Invalid operation spec: {spec}: '{interval}' is no interval in milliseconds; {expected}")
+        raise UsageError(f"Invalid operation spec: {spec}: '{interval}' is not an interval in milliseconds; {expected}")
     resource, _, task = name.rpartition("_")
     if task in ("to", "from") and resource.endswith("_migrate"):
         resource, task = resource.removesuffix("_migrate"), f"migrate_{task}"

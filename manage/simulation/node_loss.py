@@ -76,9 +76,9 @@ def _unwanted(summary: TransitionSummary, changes: list[ResourceChange], node: s
     promoted = {_base(change) for change in changes if change.new_role == "Promoted" and change.destination}
     for change in changes:
         if change.blocked:
-            yield f"{change.resource} would be left as it is: {change.reason or 'nothing can be done with it'}"
+            yield f"{change.resource} would be blocked: {change.reason or 'the required actions cannot run'}"
         elif change.change == "Stop" and ":" not in change.resource:
-            yield f"{change.resource} would be stopped and run nowhere" + (
+            yield f"{change.resource} would be stopped and would not fail over" + (
                 f" ({change.reason})" if change.reason else ""
             )
         elif change.change in ("Stop", "Demote") and change.old_role == "Promoted" and _base(change) not in promoted:

@@ -40,7 +40,7 @@ def planned_steps(summary: TransitionSummary) -> list[PlannedStep]:
     steps = []
     for node in summary.nodes:
         text = f"fence {node.name}" + (f" ({node.reason})" if node.reason else "")
-        impact = f"Node {node.name} is fenced: it is switched off or restarted at once"
+        impact = f"Node {node.name} is fenced: it is powered off or reset immediately"
         steps.append(PlannedStep("fence", node.name, text, impact))
     return steps + [
         PlannedStep(change.change.lower(), change.resource, plan(change), _interruption(change), change.blocked)
@@ -71,8 +71,8 @@ def _interruption(change: ResourceChange) -> str:
         case "Move" | "Recover" if destination is not None and destination != origin:
             return f"{name} is down while it moves from {origin} to {destination}"
         case "Migrate":
-            return f"{name} moves from {origin} to {destination} while it runs"
+            return f"{name} is live-migrated from {origin} to {destination}"
         case "Demote":
             return f"{name} is no longer promoted on {origin}"
         case _:
-            return f"{name} is down while it starts again on {origin}"
+            return f"{name} is down while it restarts on {origin}"

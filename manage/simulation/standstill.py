@@ -46,7 +46,7 @@ def standstills(cluster: Cluster, names: Iterable[str]) -> dict[str, Standstill]
     found = {}
     for name, part in views.items():
         if part.verdict == "starts":
-            found[name] = Standstill(f"it is to be started on {part.target}", None, PLANNED)
+            found[name] = Standstill(f"it is scheduled to start on {part.target}", None, PLANNED)
             continue
         ways = ways_out(part)
         kind = (part.failure or part.causes[-1]).kind if part.causes else ""
