@@ -31,6 +31,9 @@ def _sentence(report: Report) -> str:
         case "node.unclean":
             return f"Node {report.id} is unclean but cannot be fenced"
         case "clone.promotable":
-            return report.text.partition(";")[0]  # after it stands our advice
+            return (
+                f"Resource {report.resources[0]}:0 is of type {report.value} "
+                "and therefore cannot be used as a promotable clone resource"
+            )
         case _:
             return report.sentence()
