@@ -28,8 +28,9 @@ _REPETITION = re.compile(r"~(SEQx?|LST)\s*\(([^)]*)\)\s*")
 _INCLUDE = re.compile(r"include[rmwba]?\s+(.+)")
 _PLACEHOLDER = re.compile(r"\{\{\s*(?!(end|else|println)\b)[A-Za-z_][\w.]*\s*(\}\}|[|\[])|<%=|\{%-?\s")
 """Matches template placeholders even within quotes, but not arguments such as docker's --format '{{.State}}'."""
+_TEMPLATE = re.compile(r"\{\{.*?\}\}|\{%|<%")
 _FOREIGN = (
-    (re.compile(r"\{\{.*?\}\}|\{%|<%"), "this is a template: import the rendered file from the nodes instead"),
+    (_TEMPLATE, "this is a template: import the rendered file from the nodes instead"),
     (re.compile(r"^(<{7}|={7}|>{7})"), "the line is an unresolved merge conflict marker"),
     (re.compile(r"[\udc80-\udcff]"), "the line is not valid UTF-8; only comments may use another encoding"),
     (re.compile(r"[\x00-\x08\x0e-\x1f]"), "the line has a control character"),
@@ -82,7 +83,7 @@ class Reader:
         code = found[0].strip()
         bare = code if _PLACEHOLDER.search(code) else re.sub(r'"[^"]*"', '""', code)
         for pattern, cause in _FOREIGN:
-            if pattern.search(bare if "template" in cause else code):
+            if pattern.search(bare if pattern is _TEMPLATE else code):
                 raise NotImported((place, cause))
         return code
 
