@@ -120,4 +120,6 @@ def _check_pattern(constraint: Element, nesting: Nesting) -> Iterator[Report]:
 
 
 def _report(severity: Severity, text: str, constraint: Element) -> Report:
-    return Report(VOID, severity, text, tag_of(constraint), constraint.get("id", ""), constraint.sourceline or 0)
+    identifier = constraint.get("id", "")
+    text = f"this constraint is ignored: {text}: run 'crm configure edit {identifier}'"
+    return Report(VOID, severity, text, tag_of(constraint), identifier, constraint.sourceline or 0)
