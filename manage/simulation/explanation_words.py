@@ -57,6 +57,10 @@ _OBSTACLES = {
         "ticket {subject} is not granted here (constraint {constraint})",
         "Make sure that no other site has the ticket, then grant it [crm site ticket|grant|{subject}]",
     ),
+    "ticket-standby": (
+        "ticket {subject} is in standby (constraint {constraint})",
+        "Unless the ticket is being moved to another site, activate it [crm site ticket|activate|{subject}]",
+    ),
     "migration-threshold": (
         "{detail} on {node}, which reaches its migration-threshold",
         "Fix the cause, then clear the failure [crm resource cleanup|{subject}|{node}]",
@@ -386,6 +390,8 @@ def contribution(source: str, constraint: str, amount: str) -> str:
         words = f"operation {constraint} ({source})"
     elif source == "colocation" and constraint == "group:members":
         words = "the earlier member of its group"
+    elif source == "dependent" and constraint == "group:members":
+        words = "preference inherited from later members of the group"
     else:
         words = text.format(constraint=constraint)
     return f"{amount if amount.startswith('-') else '+' + amount} {words}"
