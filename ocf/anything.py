@@ -18,8 +18,8 @@ from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.processes import Process
 from ocf.state_file import head_of, read_state, write_state
+from ocf.system_programs import SYSTEM_PATH
 
-_SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _ENDS_AT_ONCE_S = 0.3
 """How long a start waits for an immediate exit, such as that caused by a failed exec or by invalid options."""
 _ASK_AGAIN_S = 0.2
@@ -157,7 +157,7 @@ def _launch(call: Call) -> "subprocess.Popen[bytes]":
             "LOGNAME": user.pw_name,
             "USER": user.pw_name,
             "SHELL": user.pw_shell or "/bin/sh",
-            "PATH": _SYSTEM_PATH,
+            "PATH": SYSTEM_PATH,
             _MARK: call.instance,
         },
         start_new_session=True,

@@ -137,16 +137,9 @@ def compare_instances(cluster: Cluster, left: Resource, right: Resource, wanted:
     return (instance_number(left) > instance_number(right)) - (instance_number(left) < instance_number(right))
 
 
-def instance_node(instance: Resource) -> Node | None:
-    """Return the current node of a clone instance, or None if it is inactive."""
-    if instance.children:
-        return current_node(instance) if instance.found.running_on else None
-    return current_node(instance)
-
-
 def _usable_current(instance: Resource) -> tuple[Node | None, bool]:
     """Return an instance's current node and True, or (None, False) if its score there is negative."""
-    node = instance_node(instance)
+    node = current_node(instance)
     if node is None:
         return None, True
     if instance.placement.allowed.scores[node.index] < 0:
@@ -254,7 +247,7 @@ def distribute_instances(
 
 
 def _current_if_stays(cluster: Cluster, parent: Resource, instance: Resource, optimal: int) -> Node | None:
-    node = instance_node(instance) or last_host(cluster, instance)
+    node = current_node(instance) or last_host(cluster, instance)
     if node is None or instance.found.failed or not node.available() or node.score < 0:
         return None
     if parent.placement.allowed.scores[node.index] != ABSENT and parent.placement.allowed.counts[node.index] >= optimal:

@@ -407,8 +407,8 @@ def request_ordering(
         and then_resource is not None
         and then_resource.settings.allow_migrate
         and first_resource is not then_resource
-        and not _is_ancestor(first_resource, then_resource)
-        and not _is_ancestor(then_resource, first_resource)
+        and not is_ancestor(first_resource, then_resource)
+        and not is_ancestor(then_resource, first_resource)
     ):
         first_task = first.task if first is not None else task_of(first_key)
         then_task = then.task if then is not None else task_of(then_key)
@@ -450,7 +450,8 @@ def task_of(key: str) -> str:
     return split_key(key)[1]
 
 
-def _is_ancestor(candidate: Resource, resource: Resource) -> bool:
+def is_ancestor(candidate: Resource, resource: Resource) -> bool:
+    """Return whether `candidate` contains `resource`, directly or indirectly."""
     parent = resource.parent
     while parent is not None:
         if parent is candidate:

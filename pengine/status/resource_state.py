@@ -37,7 +37,7 @@ from pengine.vocabulary import (
 
 def current_node(resource: Resource) -> Node | None:
     """Return the node to treat as a resource's current location, or None if it is inactive."""
-    nodes = active_nodes(resource)
+    nodes = resource.found.running_on
     if not nodes:
         return None
     source = resource.found.migration_source
@@ -49,11 +49,6 @@ def current_node(resource: Resource) -> Node | None:
         if node.online and not node.unclean:
             return node
     return nodes[0]
-
-
-def active_nodes(resource: Resource) -> list[Node]:
-    """Return the nodes on which a resource is active, in the order in which they were found."""
-    return resource.found.running_on
 
 
 def active_counts(resource: Resource) -> tuple[int, int]:

@@ -26,10 +26,10 @@ _PROMOTABLE_PHASES = (
 )
 
 
-def order_bundle_phases(cluster: Cluster, bundle: Resource) -> None:
+def order_bundle_phases(cluster: Cluster, resource: Resource) -> None:
     """Order the phases of a promotable clone or bundle: demote, stop, start, promote."""
     for first, then in _PROMOTABLE_PHASES:
-        order_tasks(cluster, bundle, first, bundle, then, ORDERED)
+        order_tasks(cluster, resource, first, resource, then, ORDERED)
 
 
 def order_container(cluster: Cluster, bundle: Resource, replica: BundleReplica) -> None:

@@ -297,20 +297,8 @@ def _add_for_leaving_group(cluster: Cluster, group: Resource) -> None:
         previous = member
 
 
-_PROMOTABLE_PHASES = (
-    ("stopped", "start"),
-    ("stopped", "promote"),
-    ("demoted", "stop"),
-    ("demoted", "start"),
-    ("demoted", "promote"),
-    ("running", "promote"),
-    ("demote", "demoted"),
-)
-
-
 def _order_promotable(cluster: Cluster, clone: Resource, instances: list[Resource]) -> None:
-    for first, then in _PROMOTABLE_PHASES:
-        order_tasks(cluster, clone, first, clone, then, ORDERED)
+    order_bundle_phases(cluster, clone)
     previous: Resource | None = None
     for instance in instances:
         order_tasks(cluster, instance, "demote", instance, "promote", ORDERED)

@@ -13,6 +13,7 @@ from pengine.placement.node_choice import (
 )
 from pengine.run.actions import (
     find_actions,
+    is_ancestor,
     newest_action,
     operation_key,
     order_actions,
@@ -212,7 +213,7 @@ class OrderingEngine(Updater):
             first.resource is not None
             and then.resource is not None
             and first.resource is not then.resource
-            and not _is_ancestor(first.resource, then.resource)
+            and not is_ancestor(first.resource, then.resource)
         ):
             remapped = _remap(first)
             if remapped is not first:
@@ -260,7 +261,7 @@ def _is_part(first: Action, then: Action) -> bool:
         first.resource is not None
         and first.resource.kind == PRIMITIVE
         and then.resource is not None
-        and _is_ancestor(then.resource, first.resource)
+        and is_ancestor(then.resource, first.resource)
     )
 
 
@@ -271,15 +272,6 @@ def _node_of(action: Action) -> Node | None:
         return action.node
     nodes = assigned_nodes(resource)
     return nodes[0] if len(nodes) == 1 else None
-
-
-def _is_ancestor(candidate: Resource, resource: Resource) -> bool:
-    parent = resource.parent
-    while parent is not None:
-        if parent is candidate:
-            return True
-        parent = parent.parent
-    return False
 
 
 def _remap(action: Action) -> Action:
