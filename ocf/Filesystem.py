@@ -154,7 +154,7 @@ def _opened(path: str, flags: int, *, direct: bool) -> Iterator[int]:
         os.close(descriptor)
 
 
-# ---
+# Agent actions
 
 
 def _directory(call: Call) -> str:

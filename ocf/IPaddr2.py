@@ -148,7 +148,7 @@ PARAMETERS = (
 )
 
 
-# ---
+# Agent actions
 
 
 @dataclass(frozen=True, slots=True)

@@ -87,7 +87,7 @@ def _is_host(client: str) -> bool:
     return True
 
 
-# The agent.
+# Agent actions
 
 
 def _wanted(call: Call) -> list[Export]:

@@ -59,7 +59,7 @@ def _addresses(host: str, flags: int) -> list[Target]:
     return [Target(family, address) for family, _, _, _, address in answers]  # type: ignore[arg-type]
 
 
-# ---
+# Agent actions
 
 
 def _seconds(call: Call, name: str) -> float:

@@ -113,8 +113,8 @@ AGENT = Agent(
         Parameter(
             "routes",
             "Routes",
-            "Semicolon-separated arguments for 'ip route add', such as: 10.1.0.0/16 via 192.0.2.1; blackhole\n"
-            "10.2.0.0/16\n"
+            "Semicolon-separated arguments for 'ip route add', such as:\n"
+            "10.1.0.0/16 via 192.0.2.1; blackhole 10.2.0.0/16\n"
             "A route is inserted before equivalent routes unless it begins with 'add' or 'append'. For an IPv6 route\n"
             "that contains no IPv6 address, write 'inet6' before the destination.",
         ),

@@ -139,7 +139,7 @@ def _number_in_file(call: Call) -> int:
     return int(found[1]) if found else 0
 
 
-# ---
+# Agent actions
 
 
 def _look(call: Call, before: _Memory | None) -> _Memory:
