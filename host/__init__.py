@@ -1,10 +1,13 @@
-"""What is done to a machine rather than to the cluster. A library like `manage`, on which it stands.
+"""A library for administering the machines of a cluster. It builds on `manage`.
 
-    placing     our files, units and names on a machine, also beside Pacemaker or crmsh
-    joining     how machines become nodes of one cluster, and whether they suit each other
-    adopting    taking over a machine's running Pacemaker or Heartbeat, and giving it back
-    backups     all that a cluster needs to come back on fresh machines, in one file
-    health      what is wrong with a cluster and with the machines that it runs on
-
-`commands` names those that an installation has.
+| Module | Purpose |
+|---|---|
+| `placing` | installs files, systemd units and commands, also alongside Pacemaker or crmsh |
+| `joining` | checks machines and adds them to a cluster |
+| `adopting` | migrates a running node from Pacemaker or Heartbeat, and back |
+| `backups` | backs up a cluster to one file and restores it on new machines |
+| `corosync` | configures and controls Corosync |
+| `health` | checks the health of the cluster and its machines |
+| `restarting` | checks whether a node can be restarted safely |
+| `commands` | lists the installed commands |
 """

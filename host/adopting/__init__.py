@@ -1,12 +1,11 @@
-"""Taking a running cluster over from Corosync and Pacemaker, or from Heartbeat, node by node, and giving it back.
+"""Migrates a running cluster from Pacemaker or Heartbeat one node at a time, and rolls the migration back.
 
-- `corosync_conf`: reads the file of that name
-- `objections`: what can't be taken over, with the reason
-- `converting`: ha.cf, authkeys and cib.xml made of theirs
-- `cib_secrets`, `handed_tickets`, `unit_settings`: what they keep outside of their configuration
-- `other_manager`: the running Corosync and Pacemaker of this machine
-- `ring_groups`: who uses that Corosync; `pacemaker_marks`, `own_marks`: what keeps two managers on one ring still
-- `from_pacemaker`: the steps from these to ours, and back
-- `engine_files`, `engine_change`: from one of our engines to the other, which is much the same
-- `heartbeat_here`: the running Heartbeat of this machine; `from_heartbeat`: the steps from it to ours, and back
+- `from_pacemaker`, `from_heartbeat`: the migration and rollback steps
+- `other_manager`, `heartbeat_here`: control of the local Pacemaker or Heartbeat
+- `objections`: the preflight checks
+- `corosync_conf`, `converting`: conversion of the existing configuration to ha.cf, authkeys and cib.xml
+- `cib_secrets`, `handed_tickets`, `unit_settings`: transfer of secrets, tickets and systemd settings
+- `ring_groups`: which cluster manager runs on each Corosync node
+- `pacemaker_marks`, `own_marks`: node attributes that keep both managers from starting resources meanwhile
+- `engine_files`, `engine_change`: switching between the native cluster stack and Corosync
 """

@@ -1,7 +1,7 @@
-"""Values that Pacemaker keeps in files of each node in the place of the CIB, on their way to ours and back.
+"""Transfers the secret parameters that are stored outside the CIB between Pacemaker and Pacekeeper.
 
-Source: cibsecret(8), tried with Pacemaker 2.1.5: its executor takes the first line of RESOURCE/NAME without blanks at
-its end, if NAME.sign has the MD5 sum of that.
+Pacemaker's executor reads the first line of RESOURCE/NAME without trailing whitespace, provided that NAME.sign contains
+its MD5 sum. Source: cibsecret(8), tested with Pacemaker 2.1.5.
 """
 
 from __future__ import annotations
@@ -24,26 +24,26 @@ _OURS = "secrets"
 _SIGN = ".sign"
 _BYTES_MAX = 1023
 Values = Mapping[str, bytes]
-"""By `RESOURCE/NAME`."""
+"""Secret values, keyed by `RESOURCE/NAME`."""
 
 
 def of_pacemaker() -> Values:
-    """Those of this node, as its executor reads them. Raises Failure."""
+    """Read Pacemaker's secrets on this node in the same way as its executor. Raises Failure."""
     return {name: _as_pacemaker_reads(content) for name, content in _read(OF_PACEMAKER, _SIGN).items()}
 
 
 def of_ours(directories: NodeDirectories) -> Values:
-    """Those of this node, as our executor reads them. Raises Failure."""
+    """Read Pacekeeper's secrets on this node in the same way as its executor. Raises Failure."""
     return {name: content.removesuffix(b"\n") for name, content in _read(directories.state / _OURS, ".new").items()}
 
 
 def our_files(values: Values) -> list[File]:
-    """The same as files of ours."""
+    """Convert secret values to the files in which Pacekeeper stores them."""
     return [File("state", f"{_OURS}/{name}", value + b"\n", 0o600) for name, value in values.items()]
 
 
 def missing(document: Document, values: Values) -> Iterator[str]:
-    """A sentence for each parameter whose value this node does not have."""
+    """Yield a warning for each secret parameter that has no value on this node."""
     for primitive in document.root.iterfind("configuration/resources//primitive"):
         for pair in primitive.iterfind(f"instance_attributes/nvpair[@value='{MARK}']"):
             resource, name = primitive.get("id"), pair.get("name")
@@ -55,7 +55,7 @@ def missing(document: Document, values: Values) -> Iterator[str]:
 
 
 def against_going_back(values: Values) -> Iterator[Finding]:
-    """The values that Pacemaker would read as other ones."""
+    """Yield an objection for each secret that Pacemaker would truncate or alter."""
     for name, value in values.items():
         if len(value) > _BYTES_MAX or _as_pacemaker_reads(value) != value:
             yield Finding(
@@ -65,7 +65,7 @@ def against_going_back(values: Values) -> Iterator[Finding]:
 
 
 def give_back(values: Values) -> None:
-    """Let Pacemaker have these on this node. Raises Failure."""
+    """Write secrets to Pacemaker's directory on this node. Raises Failure."""
     try:
         for name, value in values.items():
             path = OF_PACEMAKER / name

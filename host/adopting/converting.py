@@ -1,6 +1,6 @@
-"""The files of our cluster, made of those of Corosync and Pacemaker.
+"""Generates ha.cf, authkeys and cib.xml from the configuration of Corosync and Pacemaker.
 
-Every node makes the same ones by itself: from a configuration that all have, and from a key that all have.
+Each node generates matching files independently, from the configuration and the key that all nodes already share.
 """
 
 from __future__ import annotations
@@ -27,16 +27,19 @@ from ipc import exit_codes
 from manage.ground.failure import Failure
 
 BEGUN = "pacekeeper-adopts"
-"""An option in Pacemaker's configuration, which says which node came over first: its configuration counts."""
+"""The Pacemaker cluster option that names the first migrated node, whose copy of the configuration is used."""
 _KEY_BYTES = 32
 OF_PACEMAKER = ("cluster-infrastructure", "dc-version", "have-watchdog", "last-lrm-refresh", BEGUN)
-"""What it writes into the options by itself."""
+"""The cluster options that describe the Pacemaker cluster itself and are not transferred."""
 _NOT_TAKEN = ("fail-count-", "last-failure-", "shutdown", "probe_complete", "#", "terminate")
-"""How the names of those attributes begin that are not for another cluster manager."""
+"""The name prefixes of the transient attributes that are not transferred to another cluster manager."""
 
 
 def our_cib(theirs: Document) -> bytes:
-    """The configuration to begin with: in maintenance, and each node marked with what it has noted."""
+    """Convert Pacemaker's CIB to Pacekeeper's initial CIB.
+
+    Maintenance mode is enabled, and each node gets a not-yet-migrated mark that holds its transient attributes.
+    """
     document = theirs.copy()
     noted = {node.id: noted_on(theirs, node.id) for node in nodes(theirs)}
     requests = [without_option(name) for name in OF_PACEMAKER if name in options_of(document)]
@@ -49,31 +52,31 @@ def our_cib(theirs: Document) -> bytes:
 
 
 def options_of(document: Document) -> dict[str, str]:
-    """The options of the cluster, whatever their sets are called."""
+    """Return the cluster options from all property sets."""
     pairs = document.root.iterfind("configuration/crm_config//nvpair")
     return {pair.get("name", ""): pair.get("value", "") for pair in pairs}
 
 
 def without_option(name: str) -> Request:
-    """Delete an option in whichever set it stands."""
+    """Return a request that deletes a cluster option from all property sets."""
     path = f"/cib/configuration/crm_config/cluster_property_set/nvpair[@name='{name}']"
     return Request("delete", xpath=path, multiple=True)
 
 
 def noted_on(document: Document, node_id: str) -> dict[str, str]:
-    """What agents have noted on a node for the time that it is a member, such as promotion scores."""
+    """Return the transient attributes that agents have set on a node, such as promotion scores."""
     found = transient_attributes(document, node_id)
     return {name: value for name, value in found.items() if not name.startswith(_NOT_TAKEN)}
 
 
 def our_authkeys(key: bytes, cluster_name: str) -> str:
-    """authkeys with a key that is derived from Corosync's: alike on all nodes, and known to nobody else."""
+    """Return an authkeys file whose key is derived from Corosync's key, and so is the same on all nodes."""
     info = f"pacekeeper authkeys {cluster_name}".encode()
     return authkeys(HKDF(algorithm=SHA256(), length=_KEY_BYTES, salt=None, info=info).derive(key))
 
 
 def ha_cf_on_corosync() -> str:
-    """ha.cf of a node that keeps its Corosync, whose file says the rest."""
+    """Return the ha.cf for a node that continues to use Corosync."""
     return (
         "# Written by 'crm cluster adopt'. Nodes, links and times are in corosync.conf.\nengine corosync\ninitdead 30\n"
     )
@@ -86,10 +89,10 @@ def our_ha_cf(
     interfaces: tuple[Interface, ...],
     resolve: Callable[[str], Sequence[str]] = addresses_of,
 ) -> str:
-    """ha.cf with all nodes, and a link for each of Corosync's. Raises Failure.
+    """Return an ha.cf with the nodes and links of corosync.conf. Raises Failure.
 
-    `names` are those of the nodes by their ids, `here` is this one's. `resolve` gives the addresses of what
-    corosync.conf has for one, which may be a host's name: those of IPv4 first.
+    `names` maps node IDs to names, and `here` is the local node's name. `resolve` resolves a host name or address, with
+    IPv4 addresses first.
     """
     lines = ha_cf(here, (), deadtime_s=deadtime_s(corosync), writer="crm cluster adopt").splitlines()
     lines.remove(f"node {here}")
@@ -97,7 +100,7 @@ def our_ha_cf(
 
 
 def deadtime_s(corosync: Corosync) -> int:
-    """Whoever gave Corosync more time has a network that needs it."""
+    """Return the default deadtime, or Corosync's token timeout if that is longer, since the network may need it."""
     return max(DEADTIME_S, -(-corosync.token_ms // 1000))
 
 
@@ -108,7 +111,7 @@ def link_and_node_lines(
     interfaces: tuple[Interface, ...],
     resolve: Callable[[str], Sequence[str]] = addresses_of,
 ) -> list[str]:
-    """Those of `our_ha_cf`. Raises Failure."""
+    """Return the `ucast` and `node` lines of ha.cf. See `our_ha_cf` for the arguments. Raises Failure."""
     called = {node: names.get(node.id) or node.name or node.addresses[0] for node in corosync.nodes}
     own = next((node for node in corosync.nodes if called[node] == here), None)
     if own is None:
@@ -124,7 +127,7 @@ def link_and_node_lines(
 
 
 def _own(written: str, found: Sequence[str], interfaces: Sequence[Interface], *, only_ipv6: bool) -> Interface:
-    """The interface that has this node's address on a link. Raises Failure."""
+    """Return the local interface that has this node's address for a link. Raises Failure."""
     meant = [each for each in found if is_ipv6(each) or not only_ipv6 or parsed(written) is not None]
     there = [each for each in interfaces if zone_of(written) in ("", each.device)]
     link = next((interface for address in meant for interface in there if interface.address == address), None)
@@ -136,7 +139,7 @@ def _own(written: str, found: Sequence[str], interfaces: Sequence[Interface], *,
 
 
 def _of_another(node: str, written: str, found: Sequence[str], link: Interface) -> str:
-    """The address by which another node is reached on a link. Raises Failure."""
+    """Return another node's address for a link, in the link's address family. Raises Failure."""
     ipv6 = is_ipv6(link.address)
     address = next((each for each in found if is_ipv6(each) == ipv6 and not is_loopback(each)), None)
     if address is None:

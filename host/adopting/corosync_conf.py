@@ -1,4 +1,4 @@
-"""corosync.conf, as far as another messaging layer needs it. Source: corosync.conf(5)."""
+"""Reads the settings from corosync.conf that are needed to replace Corosync. Source: corosync.conf(5)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from manage.ground.failure import Failure
 
 KEY_FILE_DEFAULT = "/etc/corosync/authkey"
 _MEMBER = re.compile(r"^runtime\.(?:totem\.pg\.mrp\.srp\.)?members\.(\d+)\.ip \(str\) = (.*)", re.MULTILINE)
-"""The longer key is Corosync 2's."""
+"""Matches a member's addresses in the output of corosync-cmapctl. Corosync 2 uses the longer key."""
 _ADDRESS = re.compile(r"ip\(([^)]+)\)")
 
 
@@ -26,28 +26,28 @@ class CorosyncNode(Struct, frozen=True):
 
     id: str
     name: str
-    """Empty where the file has none."""
+    """The node name, or an empty string if the file specifies none."""
     addresses: tuple[str, ...]
-    """One for each link, in the order of the links; names are possible."""
+    """One address or host name per link, in link order."""
 
 
 class Corosync(Struct, frozen=True):
-    """A cluster of Corosync."""
+    """The configuration of a Corosync cluster."""
 
     cluster_name: str
     token_ms: int
     nodes: tuple[CorosyncNode, ...]
     quorum_device: str
-    """Its model; empty: none."""
+    """The model of the quorum device, or an empty string if there is none."""
     key_file: str
     of_votes: tuple[str, ...] = ()
-    """The settings that count votes in another way than one for each node."""
+    """The configured options that deviate from a simple majority with one vote per node."""
     only_ipv6: bool = False
-    """`ip_version: ipv6`: the IPv4 addresses of names are not meant."""
+    """Whether `ip_version: ipv6` is set, so that host names resolve only to IPv6 addresses."""
     wait_for_all: str = ""
-    """Empty: as `two_node` has it."""
+    """The value of `wait_for_all`. If it is empty, `two_node` determines the behaviour."""
     has_nodelist: bool = True
-    """Without one, `nodes` are those that this Corosync has met since it started."""
+    """Whether the file has a node list. If not, `nodes` holds the nodes that Corosync has seen since it started."""
 
 
 def read_corosync_conf(
@@ -56,9 +56,10 @@ def read_corosync_conf(
     runtime: Callable[[], str] = str,
     resolve: Callable[[str], Sequence[str]] = addresses_of,
 ) -> Corosync:
-    """Read the file; `source` names it in errors. Raises Failure.
+    """Parse corosync.conf. `source` is the file name for error messages. Raises Failure.
 
-    `runtime` gives what `corosync-cmapctl runtime` prints, where the file leaves the nodes or their ids to Corosync.
+    `runtime` returns the output of `corosync-cmapctl runtime`. It is called only if the file omits the nodes or their
+    IDs.
     """
     try:
         root = parse(text)

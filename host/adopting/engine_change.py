@@ -1,7 +1,7 @@
-"""What one machine does when its cluster changes the engine. Services run on during each step.
+"""Switches one node between the native cluster stack and Corosync while its services keep running.
 
-First each node keeps the files of both engines (`prepare`). From then on `switch` takes it to either, from wherever it
-is, and may be cut short and repeated: so a change that breaks off can be finished or taken back node by node.
+`prepare` first saves the configuration for both stacks. `switch` can then move the node to either stack, and can be
+interrupted and repeated. An interrupted change can therefore be completed or rolled back one node at a time.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ _BOTH, _LOCK = "engine-change.json", "engine-change.lock"
 
 
 class RingFiles(msgspec.Struct, frozen=True):
-    """What all nodes need alike for a new ring; empty on the way to heartbeat."""
+    """The corosync.conf and key for all nodes. Both are empty when switching to the native stack."""
 
     conf: bytes = b""
     key: bytes = b""
@@ -57,7 +57,7 @@ class _Both(msgspec.Struct, frozen=True):
 
 
 def look(engine: Engine, directories: NodeDirectories) -> list[str]:
-    """Whether this node can go to an engine; returns its addresses for Corosync's links. Raises Failure."""
+    """Check that this node can switch to a stack, and return its addresses for Corosync's links. Raises Failure."""
     config = configuration(directories)
     _ha_cf_for(engine, directories)
     if engine == "heartbeat":
@@ -77,17 +77,17 @@ def look(engine: Engine, directories: NodeDirectories) -> list[str]:
 
 
 def prepare(engine: Engine, ring: RingFiles, directories: NodeDirectories) -> None:
-    """Keep the files of the engine that runs, and of this one. Nothing else changes. Raises Failure, OSError."""
+    """Save the configuration for the current and the new stack, without activating it. Raises Failure and OSError."""
     present = configuration(directories).engine
     texts = {present: (directories.config / HA_CF).read_bytes(), engine: _ha_cf_for(engine, directories)}
     if present == "corosync":
-        ring = RingFiles(COROSYNC_CONF.read_bytes())  # its key stays where it is
+        ring = RingFiles(COROSYNC_CONF.read_bytes())  # The existing key file stays in place.
     both = _Both(texts, ring, has_sbd=other_manager.sbd() is not None)
     write_whole(directories.state / _BOTH, msgspec.json.encode(both), 0o600)
 
 
 def switch(engine: Engine, directories: NodeDirectories) -> None:
-    """Stop this node, and start it on an engine that was prepared. Raises Failure, OSError."""
+    """Restart this node on a stack for which `prepare` saved the configuration. Raises Failure and OSError."""
     both = _prepared(directories)
     with (directories.state / _LOCK).open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -105,7 +105,10 @@ def switch(engine: Engine, directories: NodeDirectories) -> None:
 
 
 def _wait_for_dc(directories: NodeDirectories) -> None:
-    """Without one a node that is told to stop takes its services along. Returns at once where none runs."""
+    """Wait until the node has a DC, because without one a stop would also stop its services.
+
+    Return at once if the node is not running.
+    """
     until = time.monotonic() + configuration(directories).initdead / 1000 + _ELECTS_S_MAX
     while True:
         try:
@@ -121,23 +124,23 @@ def _wait_for_dc(directories: NodeDirectories) -> None:
 
 
 def refuse_unprepared(directories: NodeDirectories) -> None:
-    """Raises Failure where `switch` has nothing to go by."""
+    """Raise Failure unless `prepare` has been run on this node."""
     _prepared(directories)
 
 
 def forget(directories: NodeDirectories) -> None:
-    """The change is over on all nodes. Raises OSError."""
+    """Delete the saved configurations after all nodes have switched. Raises OSError."""
     (directories.state / _BOTH).unlink(missing_ok=True)
     (directories.run / CHANGING).unlink(missing_ok=True)
 
 
 def configuration(directories: NodeDirectories) -> HaConfig:
-    """This node's ha.cf. Raises Failure, OSError."""
+    """Parse the local ha.cf. Raises Failure and OSError."""
     return _checked((directories.config / HA_CF).read_bytes(), directories, "has errors")
 
 
 def ring() -> Corosync:
-    """This node's corosync.conf. Raises Failure, OSError."""
+    """Parse the local corosync.conf. Raises Failure and OSError."""
     return read_corosync_conf(decoded(COROSYNC_CONF.read_bytes()), str(COROSYNC_CONF))
 
 
@@ -169,9 +172,9 @@ def _prepared(directories: NodeDirectories) -> _Both:
 
 
 def _put_ring(files: RingFiles, engine: Engine, directories: NodeDirectories) -> None:
-    """What else was in their places is kept beside them, with a `~`."""
+    """Install or retire Corosync's files. Replaced files are kept with the suffix `~`."""
     if engine == "heartbeat":
-        # Nothing would keep it up to date for pcs. Pacemaker needs it where the node may go back to that.
+        # pcs would read an outdated corosync.conf. Keep the file only if a rollback to Pacemaker may need it.
         if not (directories.state / FROM_PACEMAKER).exists():
             _put_aside(COROSYNC_CONF, b"")
         return

@@ -1,4 +1,4 @@
-"""The files of one engine, made of those of the other. Pure."""
+"""Converts the configuration between the native cluster stack and Corosync, without I/O."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ from manage.ground.failure import Failure
 
 _OF_ONE_ENGINE = (*OF_THE_RING, "wait_for_all", "engine")
 _ID_MAX = 65535
-"""With knet."""
+"""The highest node ID that knet supports."""
 
 
 def node_ids(members: Sequence[ConfiguredNode]) -> dict[str, int]:
-    """By name: the id in the CIB where Corosync can have it, else the lowest that is free."""
+    """Assign each node a Corosync ID: its CIB ID if that is valid for Corosync, otherwise the lowest free number."""
     ids = {node.uname: int(node.id) for node in members if re.fullmatch(r"[1-9][0-9]{0,4}", node.id)}
     ids = {name: number for name, number in ids.items() if number <= _ID_MAX}
     free = (number for number in count(1) if number not in ids.values())
@@ -36,7 +36,7 @@ def node_ids(members: Sequence[ConfiguredNode]) -> dict[str, int]:
 
 
 def corosync_conf(name: str, config: HaConfig, ids: Mapping[str, int], addresses: Mapping[str, Sequence[str]]) -> str:
-    """For the cluster of an ha.cf; `addresses`: those of each node, link by link. Raises Failure."""
+    """Generate corosync.conf from ha.cf. `addresses` lists each node's addresses in link order. Raises Failure."""
     families = {tuple(map(is_ipv6, own)) for own in addresses.values()}
     if len(families) > 1 or not 0 < len(next(iter(families))) <= LINKS_MAX:
         found = "; ".join(f"{node} has {', '.join(own) or 'none'}" for node, own in addresses.items())
@@ -48,7 +48,7 @@ def corosync_conf(name: str, config: HaConfig, ids: Mapping[str, int], addresses
         text = with_value(text, "nodelist.node.nodeid", str(ids[first]), 0)
         for node in others:
             text = node_list.with_node(text, node, dict(enumerate(addresses[node])), ids[node])
-        # Like deadtime, the token timeout is not to depend on the number of nodes.
+        # Like deadtime, the token timeout must not depend on the number of nodes.
         text = with_value(with_token(text, config.deadtime), "totem.token_coefficient", "0")
         if config.wait_for_all != read_quorum(parse(text)).wait_for_all:
             text = with_value(text, "quorum.wait_for_all", str(int(config.wait_for_all)))
@@ -58,14 +58,14 @@ def corosync_conf(name: str, config: HaConfig, ids: Mapping[str, int], addresses
 
 
 def ha_cf_for_corosync(text: str) -> str:
-    """An ha.cf without what is the ring's from then on."""
+    """Return ha.cf with `engine corosync`, and without the directives that corosync.conf replaces."""
     return _with_lines(text, ["engine corosync"])
 
 
 def ha_cf_for_heartbeat(
     text: str, initdead_ms: int, corosync: Corosync, here: str, interfaces: tuple[Interface, ...]
 ) -> str:
-    """An ha.cf with the nodes, links and times of corosync.conf. Raises Failure."""
+    """Return ha.cf with the nodes, links and timeouts from corosync.conf. Raises Failure."""
     waits = {"0": "off", "": "two"}.get(corosync.wait_for_all, "on")
     lines = [f"wait_for_all {waits}", *link_and_node_lines(corosync, {}, here, interfaces)]
     deadtime = deadtime_s(corosync) * 1000

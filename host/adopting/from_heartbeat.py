@@ -1,9 +1,10 @@
-"""The steps from a classic Heartbeat to Pacekeeper on one machine, and back, while services run on.
+"""Migrates one node from classic Heartbeat to Pacekeeper, or back, while the services keep running.
 
-Heartbeat has no maintenance mode, and takes over from a node that falls silent. So the node that runs nothing goes
-first: it may take leave as usual. When the other one follows, nobody is left who would take anything over.
-The configuration that the first node begins with is in maintenance mode, and marks the others as nodes on which another
-manager runs: until all have come, Pacekeeper starts nothing (`crmd.recorded.other_manager`).
+Heartbeat has no maintenance mode and takes over from any silent node. The node without services therefore migrates
+first, with a normal shutdown. When the active node follows, no Heartbeat node remains that could take over.
+
+The first node starts in maintenance mode, with the other nodes marked as not yet migrated. Pacekeeper starts no
+resources until all nodes have migrated (`crmd.recorded.other_manager`).
 """
 
 from __future__ import annotations
@@ -48,25 +49,25 @@ Tell = Callable[[str], None]
 
 
 class Classic(msgspec.Struct, frozen=True):
-    """A cluster of Heartbeat, as this machine sees it."""
+    """The state of a classic Heartbeat cluster, as seen from this node."""
 
     config: HaConfig
     is_led_by_pacemaker: bool
     plan: ImportPlan
     held: str
-    """Which services run here, in Heartbeat's word."""
+    """The resources that this node holds, as `cl_status rscstatus` reports them."""
     active: tuple[str, ...]
     """The other nodes on which Heartbeat runs."""
     is_begun: bool
-    """Whether another node has come over already."""
+    """Whether another node has already migrated."""
 
     @property
     def others(self) -> tuple[str, ...]:
-        """All nodes but this one."""
+        """The names of the other nodes."""
         return tuple(node for node in self.config.nodes if node != os.uname().nodename)
 
     def runs(self, *, here: bool) -> bool:
-        """Whether any service runs on this node, or on another one."""
+        """Return whether any service runs on this node or, if `here` is false, on another node."""
         here_by_kind = {
             heartbeat_here.LOCAL: self.held in (heartbeat_here.LOCAL, heartbeat_here.ALL),
             heartbeat_here.FOREIGN: self.held in (heartbeat_here.FOREIGN, heartbeat_here.ALL),
@@ -84,11 +85,11 @@ class Classic(msgspec.Struct, frozen=True):
 class _Notes(msgspec.Struct, frozen=True):
     at_boot: bool
     files: dict[str, bytes]
-    """The classic files as they were."""
+    """The original contents of Heartbeat's configuration files."""
 
 
 def look(directories: NodeDirectories) -> Classic:
-    """Read all that is needed. Raises Failure."""
+    """Read the configuration and state of the Heartbeat cluster. Raises Failure."""
     here, path = os.uname().nodename, directories.config / HA_CF
     read = read_ha_cf(path, here)
     if read.config is None:
@@ -107,7 +108,7 @@ def look(directories: NodeDirectories) -> Classic:
         is_led_by_pacemaker=_CRM.search(path.read_text(encoding="utf-8", errors="replace")) is not None,
         plan=plan or _without_services(read.config),
         held=heartbeat_here.held(),
-        # One that has just come over counts as active with Heartbeat for a while.
+        # Heartbeat still reports a node as active for a while after it has migrated.
         active=tuple(
             node for node in others if heartbeat_here.is_active(node) and not _is_ours(_places_of(read.config, node))
         ),
@@ -120,14 +121,14 @@ def _without_services(config: HaConfig) -> ImportPlan:
 
 
 def _places(config: HaConfig, others: list[str]) -> Iterator[tuple[str, int]]:
-    """Where nodes of ours would take connections."""
+    """Yield the TCP endpoints on which the other nodes would listen if they ran Pacekeeper."""
     named = [on_device(link.address, link.device) for link in config.links if isinstance(link, Ucast)]
     for name in (*named, *others):
         yield from _places_of(config, name)
 
 
 def _places_of(config: HaConfig, name: str) -> Iterator[tuple[str, int]]:
-    """Where one would, by its name or an address."""
+    """Yield the TCP endpoints on which Pacekeeper would listen for one host name or address."""
     own = {interface.address for interface in interfaces()}
     port = config.streamport or config.links[0].port
     for address in addresses_of(name):
@@ -136,19 +137,19 @@ def _places_of(config: HaConfig, name: str) -> Iterator[tuple[str, int]]:
 
 
 def _is_ours(places: Iterable[tuple[str, int]]) -> bool:
-    """Whether a node of ours is there."""
+    """Return whether Pacekeeper is listening on any of the endpoints."""
     return any(_answers(address, port) for address, port in places)
 
 
 def _answers(address: str, port: int) -> bool:
-    """Heartbeat takes no connections."""
+    """Return whether an endpoint accepts a TCP connection, which classic Heartbeat never does."""
     with suppress(OSError), socket.create_connection((address, port), timeout=_CONNECT_S):
         return True
     return False
 
 
 def against(classic: Classic) -> Iterator[Finding]:
-    """What speaks against letting this node come over now."""
+    """Yield the problems that prevent this node from migrating now."""
     if classic.is_led_by_pacemaker:
         text = "ha.cf has Heartbeat run Pacemaker, whose services can't go on without it"
         yield Finding(text, "stop both on all nodes, and begin anew: docs/user/from-heartbeat.md")
@@ -167,16 +168,16 @@ def against(classic: Classic) -> Iterator[Finding]:
 
 
 def adopt(classic: Classic, directories: NodeDirectories, tell: Tell) -> None:
-    """Let this machine be a node of ours. Raises Failure; then Heartbeat runs here as before."""
+    """Replace Heartbeat with Pacekeeper on this node. On error, restart Heartbeat and raise Failure."""
     entrance = JoinFiles(directories)
-    entrance.take_back()  # of an attempt that was killed
+    entrance.take_back()  # Clean up after an interrupted attempt.
     files = {name: (directories.config / name).read_bytes() for name in _FILES if (directories.config / name).exists()}
     notes = _Notes(heartbeat_here.starts_at_boot(), files)
     new = [File("config", name, content, _FILES[name]) for name, content in files.items()]
     if not classic.is_begun:
         new.append(File("state", "cib/cib.xml", first_cib(classic.plan), 0o600))
     settings = unit_settings.of_heartbeat(Document.from_bytes(first_cib(classic.plan)))
-    is_ours = False  # whom the unit `heartbeat` starts and stops
+    is_ours = False  # Whether the unit `heartbeat` now refers to Pacekeeper.
     try:
         entrance.put(new)
         write_whole(directories.state / FROM_HEARTBEAT, msgspec.json.encode(notes), 0o600)
@@ -199,7 +200,7 @@ def adopt(classic: Classic, directories: NodeDirectories, tell: Tell) -> None:
         heartbeat_here.start(notes.at_boot)
         raise
     for kept in entrance.keep():
-        shutil.rmtree(kept)  # the same files are in their places
+        shutil.rmtree(kept)  # These backups are identical to the installed files.
 
 
 def _leave_systemd() -> None:
@@ -208,19 +209,19 @@ def _leave_systemd() -> None:
 
 
 def first_cib(plan: ImportPlan) -> bytes:
-    """What haresources says, in maintenance, with all nodes marked as not having come over."""
+    """Return the initial CIB for haresources, in maintenance mode and with all nodes marked as not yet migrated."""
     document = empty_document()
     apply_requests(document, requests(plan))
     return our_cib(document)
 
 
 def is_adopted(directories: NodeDirectories) -> bool:
-    """Whether this node has come from Heartbeat."""
+    """Return whether this node was migrated from Heartbeat."""
     return (directories.state / FROM_HEARTBEAT).exists()
 
 
 def will_fence(directories: NodeDirectories) -> bool:
-    """Whether the ha.cf that comes back has Heartbeat reset nodes that it does not hear."""
+    """Return whether the original ha.cf, which a rollback restores, makes Heartbeat fence unreachable nodes."""
     found = parse_ha_cf(_kept(directories).files[HA_CF], directories.config / HA_CF, os.uname().nodename)
     return found.config is not None and bool(found.config.stonith)
 
@@ -230,7 +231,7 @@ def _kept(directories: NodeDirectories) -> _Notes:
 
 
 def give_back(directories: NodeDirectories, *, runs_services: bool, tell: Tell) -> None:
-    """Let this machine be a node of Heartbeat again, with the files that it had. Raises Failure."""
+    """Return this node to Heartbeat, with its original configuration files. Raises Failure."""
     notes = _kept(directories)
     tell("stopping Pacekeeper; the services go on")
     service.stop()

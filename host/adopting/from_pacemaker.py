@@ -1,10 +1,10 @@
-"""The steps from Pacemaker to Pacekeeper on one machine, and back. Services run on during each of them.
+"""Migrates one node from Pacemaker to Pacekeeper, or back, while the services keep running.
 
-Where a step fails, what was done before it is undone, and the other manager runs again. What has to be known later is
-noted on disk before it is done.
+If a migration step fails, the earlier steps are undone and Pacemaker is restarted. The state needed for a rollback is
+written to disk beforehand.
 
-Where Corosync is kept, both managers have quorum by the same ring until the last node has moved: see "Both managers on
-one ring" in docs/design/shutdown.md.
+If Corosync is kept, both managers get quorum from the same ring until the last node has migrated. See
+docs/design/shutdown.md for why this is safe.
 """
 
 from __future__ import annotations
@@ -58,25 +58,25 @@ Tell = Callable[[str], None]
 
 
 class Theirs(msgspec.Struct, frozen=True):
-    """A cluster of Corosync and Pacemaker, as this machine sees it."""
+    """The state of a Corosync and Pacemaker cluster, as seen from this node."""
 
     corosync: Corosync
     key: bytes
-    """Empty: it has none."""
+    """Corosync's key. Empty if there is no key file."""
     document: Document
     secrets: cib_secrets.Values = {}
     settings: unit_settings.UnitSettings = unit_settings.UnitSettings()
     keeps_corosync: bool = False
-    """Pacemaker alone is to be replaced."""
+    """Whether only Pacemaker is replaced."""
 
     @property
     def names(self) -> dict[str, str]:
-        """Of the nodes, by their ids."""
+        """The node names, keyed by node ID."""
         return {node.id: node.uname for node in nodes(self.document)}
 
     @property
     def first(self) -> str:
-        """The node that came over first; empty: none has."""
+        """The name of the first node that migrated, or an empty string if none has."""
         return options_of(self.document).get(BEGUN, "")
 
     @property
@@ -87,16 +87,17 @@ class Theirs(msgspec.Struct, frozen=True):
 
 
 class Notes(msgspec.Struct, frozen=True):
-    """What a node keeps for its way back."""
+    """The state that a node saves for a rollback to Pacemaker."""
 
     enabled: tuple[str, ...]
-    """The units that started with the machine."""
+    """The systemd units that were enabled before the migration."""
 
 
 def look(*, keeps_corosync: bool = False) -> Theirs:
-    """Read all that is needed of the running cluster. Raises Failure."""
+    """Read the configuration and state of the running Pacemaker cluster. Raises Failure."""
     try:
-        runtime = str if keeps_corosync else other_manager.corosync_runtime  # that engine has only the file
+        # On Corosync, Pacekeeper reads the nodes only from the file.
+        runtime = str if keeps_corosync else other_manager.corosync_runtime
         corosync = read_corosync_conf(COROSYNC_CONF.read_text("utf-8-sig", "replace"), str(COROSYNC_CONF), runtime)
         key_file = Path(corosync.key_file)
         key = key_file.read_bytes() if key_file.exists() else b""
@@ -108,7 +109,7 @@ def look(*, keeps_corosync: bool = False) -> Theirs:
 
 
 def against(theirs: Theirs) -> Iterator[Finding]:
-    """What speaks against taking it over."""
+    """Yield the problems that prevent this node from migrating now."""
     configuration = theirs.document.section("configuration")
     assert configuration is not None
     machine = os.uname().nodename
@@ -132,18 +133,19 @@ def against(theirs: Theirs) -> Iterator[Finding]:
 
 
 def _absent(theirs: Theirs, document: Document) -> set[str]:
-    """The nodes of Corosync's list on which Pacemaker does not run, as its CIB says."""
+    """Return the nodes in Corosync's node list on which Pacemaker is not running, according to its CIB."""
     listed = {theirs.names.get(node.id) or node.name or node.addresses[0] for node in theirs.corosync.nodes}
     return listed - {state.uname for state in node_states(document) if state.crmd}
 
 
 def adopt(theirs: Theirs, directories: NodeDirectories, tell: Tell) -> Document:
-    """Let this machine be a node of ours; returns Pacemaker's CIB as it was left, whose tickets are still to come.
+    """Replace Pacemaker with Pacekeeper on this node.
 
-    Raises Failure; then Pacemaker runs here as before.
+    Return Pacemaker's last CIB, from which the caller must transfer the tickets. On error, restart Pacemaker and raise
+    Failure.
     """
     here, entrance = os.uname().nodename, JoinFiles(directories)
-    entrance.take_back()  # of an attempt that was killed
+    entrance.take_back()  # Clean up after an interrupted attempt.
     tell("maintenance mode: Pacemaker touches no service any more")
     other_manager.set_option("maintenance-mode", "true")
     if not theirs.first:
@@ -154,7 +156,7 @@ def adopt(theirs: Theirs, directories: NodeDirectories, tell: Tell) -> Document:
         if keeps:
             other_manager.mark(theirs.document)
         other_manager.wait_until_idle()
-        # Who is still a member behind these writes has them.
+        # Any node that is still a member after these writes has received them.
         for finding in of_absent_nodes(
             _absent(theirs, other_manager.read_cib()) if keeps and begins else (), "Pacemaker"
         ):
@@ -175,13 +177,13 @@ def adopt(theirs: Theirs, directories: NodeDirectories, tell: Tell) -> Document:
         tell("that failed: Pacemaker is started again")
         _return(theirs.document, enabled, entrance.take_back, keeps_corosync=keeps)
         if left is not None:
-            with suppress(Failure):  # what has failed before is what is to be told
+            with suppress(Failure):  # Report the original error instead.
                 _bring_tickets_back(left)
                 other_manager.merge_status(handed_tickets.marking(handed_tickets.former_marks(left)))
         if not theirs.first:
             other_manager.forget_option(BEGUN)
         if begins:
-            # Nobody has come over: the cluster looks after its services again.
+            # No node has migrated, so Pacemaker can manage the services again.
             other_manager.unmark()
             other_manager.set_option("maintenance-mode", options_of(theirs.document).get("maintenance-mode", "false"))
         raise
@@ -191,7 +193,7 @@ def adopt(theirs: Theirs, directories: NodeDirectories, tell: Tell) -> Document:
 
 def _files(theirs: Theirs, here: str) -> list[File]:
     if theirs.keeps_corosync:
-        # The node that came first may have died since, and with it the only configuration that there was.
+        # The first migrated node may have failed since, and it had the only copy of the new CIB.
         ha_cf, brings_cib = ha_cf_on_corosync(), not ring_groups.with_ours(ring_groups.look())
     else:
         ha_cf = our_ha_cf(theirs.corosync, theirs.names, here, tuple(interfaces()))
@@ -200,13 +202,13 @@ def _files(theirs: Theirs, here: str) -> list[File]:
     files = [File("config", AUTHKEYS, authkeys.encode(), 0o600), File("config", HA_CF, ha_cf.encode(), 0o644)]
     files += cib_secrets.our_files(theirs.secrets)
     if brings_cib:
-        # Read again: since then all has come to rest.
+        # Read the CIB again now that Pacemaker is idle.
         files.append(File("state", "cib/cib.xml", our_cib(other_manager.read_cib()), 0o600))
     return files
 
 
 def against_going_back(ours: Document, status: Status, directories: NodeDirectories) -> Iterator[Finding]:
-    """What speaks against giving this machine back. Raises Failure."""
+    """Yield the problems that prevent this node from returning to Pacemaker. Raises Failure."""
     yield from cib_secrets.against_going_back(cib_secrets.of_ours(directories))
     if status.engine == "corosync" and not _gone(ours):
         members = status.view.names if status.view is not None else ()
@@ -214,7 +216,7 @@ def against_going_back(ours: Document, status: Status, directories: NodeDirector
 
 
 def _gone(ours: Document) -> set[str]:
-    """The other nodes that are Pacemaker's, on a ring that both share. Raises Failure."""
+    """Return the other nodes of the shared Corosync ring that belong to Pacemaker. Raises Failure."""
     groups = ring_groups.look()
     others = [node for node in nodes(ours) if node.id not in ring_groups.with_ours(groups)]
     running = ring_groups.with_pacemaker(groups)
@@ -223,7 +225,7 @@ def _gone(ours: Document) -> set[str]:
 
 
 def notes(directories: NodeDirectories) -> Notes:
-    """What was kept for the way back. Raises Failure where this machine has not come from Pacemaker."""
+    """Read the saved rollback state. Raises Failure if this node was not migrated from Pacemaker."""
     try:
         return msgspec.json.decode((directories.state / FROM_PACEMAKER).read_bytes(), type=Notes)
     except (OSError, msgspec.MsgspecError):
@@ -232,9 +234,9 @@ def notes(directories: NodeDirectories) -> Notes:
 
 
 def give_back(ours: Document, directories: NodeDirectories, tell: Tell, *, keeps_corosync: bool = False) -> list[str]:
-    """Let this machine be a node of Pacemaker again, with our configuration, secrets and tickets. Raises Failure.
+    """Return this node to Pacemaker, with the current configuration, secrets and tickets. Raises Failure.
 
-    Returns the nodes for which Pacemaker's marks stay, as they may still be ours.
+    Return the nodes that may still run Pacekeeper. While there are any, all nodes stay in maintenance in Pacemaker.
     """
     enabled = notes(directories).enabled
     here = os.uname().nodename
@@ -264,7 +266,7 @@ def _stop(*, keeps_corosync: bool) -> None:
 
 
 def _put_away(directories: NodeDirectories) -> None:
-    """Corosync and its files are left as they are: they are Pacemaker's again."""
+    """Rename ha.cf and delete the remote access files. Corosync's files remain, because Pacemaker needs them."""
     (directories.config / HA_CF).rename(directories.config / f"{HA_CF}{REMOVED}")
     shutil.rmtree(directories.config / machines.DIRECTORY, ignore_errors=True)
 
@@ -276,7 +278,7 @@ def _bring_tickets_back(left: Document) -> None:
 def _return(
     cib: Document, enabled: tuple[str, ...], put_files_away: Callable[[], None], *, keeps_corosync: bool
 ) -> None:
-    """Everything as before: our node does not run, and theirs does."""
+    """Stop and disable Pacekeeper, undo its system changes, and start Pacemaker."""
     try:
         _stop(keeps_corosync=keeps_corosync)
     finally:
@@ -289,8 +291,11 @@ def _return(
 
 
 def their_configuration(ours: Document, theirs: Document, *, is_marked: bool = False) -> Document:
-    """Our configuration as Pacemaker is to have it: in maintenance, with its own options, and without what only we
-    write. `is_marked`: some nodes of its ring are still ours."""
+    """Convert the current configuration for Pacemaker.
+
+    Enable maintenance mode, keep Pacemaker's own options and remove Pacekeeper's. If `is_marked`, some nodes still run
+    Pacekeeper, so also put every node in maintenance.
+    """
     document, own = ours.copy(), options_of(theirs)
     requests = [without_option(name) for name in (*OF_PACEMAKER, LAST_NODE_ID) if name in options_of(ours)]
     requests += [
@@ -307,5 +312,5 @@ def their_configuration(ours: Document, theirs: Document, *, is_marked: bool = F
 
 
 def _configuration(document: Document) -> bytes:
-    """The text without the version, to compare."""
+    """Return a CIB's configuration without its version attributes, for comparison."""
     return document.to_disk_bytes().partition(b"<configuration")[2]

@@ -1,8 +1,9 @@
-"""Tickets on their way from the manager that a node leaves to the one that it comes to. Pure.
+"""Transfers ticket states from the old cluster manager to the new one during a migration, without I/O.
 
-They are status, and so in no file. Until the last node has come both managers run, and booth or a person may grant or
-revoke with either. So each node notes on the tickets that it leaves how they were, and the next one brings only what
-has changed there since: a ticket that the new manager has lost to another site is not granted again by old news.
+Tickets are in the CIB status, which is not stored on disk. Both managers run until the last node has migrated, and
+booth or a user can change a ticket in either. Each node therefore records a digest of the tickets that it transfers,
+and the next node transfers only tickets that have changed since. This prevents stale state from granting a ticket that
+has moved to another site.
 """
 
 from __future__ import annotations
@@ -16,29 +17,29 @@ from cib.tree.xml import add_element, new_element, to_line
 from manage.tickets import TicketAttributes, tickets
 
 HANDED = "handed-over"
-"""The attribute with the digest of all others, as the last node took them along."""
+"""The ticket attribute that holds the digest of all other attributes at the last transfer."""
 
 
 def marks(left: Document) -> dict[str, str]:
-    """What a node notes on the tickets before it leaves, by their ids."""
+    """Return the digest to record for each ticket before a node migrates."""
     return {ticket.id: _digest(ticket) for ticket in _with_state(left)}
 
 
 def former_marks(left: Document) -> dict[str, str]:
-    """What to note in their place where it has not left after all."""
+    """Return each ticket's previous digest, which is restored if the migration fails."""
     return {ticket.id: ticket.attributes.get(HANDED, "") for ticket in _with_state(left)}
 
 
 def marking(wanted: Mapping[str, str]) -> bytes:
-    """The status that notes these, to be merged into a CIB's."""
+    """Return a status fragment that records the given ticket digests."""
     return _status({name: {HANDED: mark} for name, mark in wanted.items()})
 
 
 def bringing(left: Document, reached: Document) -> bytes:
-    """The status to be merged into that of the manager that a node has come to; empty where it has all."""
+    """Return a status fragment with the tickets to copy from the old CIB `left` to the new CIB `reached`, if any."""
     there = {ticket.id: ticket for ticket in _with_state(reached)}
     news = {
-        # Merging removes nothing, and what is not said means no.
+        # A merge cannot remove attributes, so set absent flags to false explicitly.
         ticket.id: {**dict.fromkeys(_switches(there.get(ticket.id)), "false"), **_own(ticket)}
         for ticket in _with_state(left)
         if ticket.id not in there or ticket.attributes.get(HANDED) != _digest(ticket)
@@ -47,12 +48,12 @@ def bringing(left: Document, reached: Document) -> bytes:
 
 
 def merging(status: bytes) -> list[Request]:
-    """The requests that do this to a CIB of ours."""
+    """Return the requests that merge a status fragment into Pacekeeper's CIB."""
     return [Request(op="modify", section="status", xml=status)] if status else []
 
 
 def granted(document: Document) -> list[str]:
-    """The ids of those that this site has."""
+    """Return the IDs of the tickets that are granted to this site."""
     return [ticket.id for ticket in _with_state(document) if ticket.granted]
 
 

@@ -1,6 +1,6 @@
-"""The classic Heartbeat that runs on this machine, by its own tools.
+"""Queries and controls the classic Heartbeat on this machine through its own tools.
 
-Source: heartbeat(8), cl_status(1) and the unit of Debian's package, tried with 3.0.6.
+Sources: heartbeat(8), cl_status(1) and Debian's systemd unit. Tested with version 3.0.6.
 """
 
 from __future__ import annotations
@@ -17,40 +17,40 @@ from manage.ground.failure import Failure
 
 UNIT = "heartbeat"
 LOCAL, FOREIGN, ALL, CHANGING = "local", "foreign", "all", "transition"
-"""What `held` answers, beside `none`: the lines of haresources that name this node, the other ones, or both."""
+"""The results of `held` other than `none`. The node holds its own haresources lines, the other node's, or both."""
 _PID_FILE = Path("/run/heartbeat.pid")
 _STATUS = "/usr/bin/cl_status"
 _ENDS_S_MAX = 30.0
 _SETTLES_S_MAX = 900.0
-"""It waits for `initdead` first, which is long where switches are slow, and starts services then."""
+"""How long to wait for Heartbeat to acquire its services. It first waits for `initdead`, which can be long."""
 _LOOK_S = 0.2
 
 
 def runs() -> bool:
-    """Whether it runs here, started by systemd."""
+    """Return whether classic Heartbeat is running on this machine under systemd."""
     return bool(_processes()) and _PID_FILE.exists() and SYSTEMD.is_dir()
 
 
 def held() -> str:
-    """Which lines of haresources this node answers for; there may be none of that kind. Raises Failure."""
+    """Return which class of haresources lines this node holds. That class may be empty. Raises Failure."""
     return run_program([_STATUS, "rscstatus"]).strip()
 
 
 def is_active(node: str) -> bool:
-    """Whether it hears another node."""
+    """Return whether Heartbeat reports a node as active."""
     return _answer(_STATUS, "nodestatus", node) == "active"
 
 
 def starts_at_boot() -> bool:
-    """Whether it starts with the machine."""
+    """Return whether Heartbeat's systemd unit is enabled."""
     return _answer("systemctl", "is-enabled", UNIT) == "enabled"
 
 
 def end(runs_services: bool) -> None:
-    """End it, and let it not start with the machine. Services run on. Raises Failure.
+    """Terminate and disable Heartbeat without stopping its services. Raises Failure.
 
-    Asked to stop it would stop them first. So where there are any, it is killed: nobody is left who would take them
-    over, and its processes end themselves.
+    A normal stop would stop the services, so the main process is killed if there are any, and its children then exit.
+    No other Heartbeat node remains at that point to take the services over.
     """
     run_program(["systemctl", "disable", UNIT])
     if runs_services:
@@ -65,14 +65,14 @@ def end(runs_services: bool) -> None:
 
 
 def start(at_boot: bool) -> None:
-    """Start it again. Raises Failure."""
+    """Start Heartbeat, and also enable it if `at_boot`. Raises Failure."""
     if at_boot:
         run_program(["systemctl", "enable", UNIT])
     run_program(["systemctl", "start", UNIT])
 
 
 def wait_until_it_holds(wanted: str) -> None:
-    """It was started beside services that run: wait until it knows them as its own. Raises Failure."""
+    """Wait until a restarted Heartbeat has acquired the running services. Raises Failure on timeout."""
     until = time.monotonic() + _SETTLES_S_MAX
     while (now := _answer(_STATUS, "rscstatus")) != wanted:
         if time.monotonic() > until:
@@ -88,7 +88,10 @@ def _answer(*command: str) -> str:
 
 
 def _processes() -> list[int]:
-    """Its processes; ours are called after Python."""
+    """Return the PIDs of classic Heartbeat.
+
+    Pacekeeper's processes do not match, because they are named after Python.
+    """
     root, found = os.stat("/proc/self/root"), []
     for entry in Path("/proc").iterdir():
         try:
@@ -99,5 +102,5 @@ def _processes() -> list[int]:
             ):
                 found.append(int(entry.name))
         except OSError:
-            continue  # it has ended
+            continue  # The process has exited.
     return found

@@ -1,4 +1,4 @@
-"""What of a cluster of Corosync and Pacemaker can't be taken over while its services run. Pure."""
+"""Finds the features that prevent a Pacemaker cluster from being migrated without downtime. It performs no I/O."""
 
 from __future__ import annotations
 
@@ -23,20 +23,17 @@ _TIMES_THAT_FENCE = {
 
 
 class Sbd(Struct, frozen=True):
-    """The sbd that runs on this machine."""
+    """The configuration of the sbd daemon on this machine."""
 
     has_disks: bool
     watches_cluster: bool
-    """Pacemaker or Corosync, now or after its next start."""
+    """Whether sbd monitors Pacemaker or Corosync, now or after its next start."""
 
 
 def objections(
     corosync: Corosync, configuration: Element, machine: str, sbd: Sbd | None, *, keeps_corosync: bool = False
 ) -> Iterator[Finding]:
-    """Why the services can't go on while their cluster is taken over; nothing where they can.
-
-    `machine` is what `uname -n` prints.
-    """
+    """Yield the problems that prevent a migration without downtime. `machine` is the output of `uname -n`."""
     for primitive in configuration.iter("primitive", "template"):
         kind = (primitive.get("type") or "").lower()
         if not keeps_corosync and (needs := what_needs_corosync(primitive)):
@@ -71,7 +68,7 @@ def objections(
 
 
 def _not_met(corosync: Corosync, configuration: Element) -> Iterator[Finding]:
-    """Nodes that ha.cf would lack, or call by an address: the nodes would not count the same votes."""
+    """Report nodes whose address is unknown. The generated ha.cf files would disagree on the voters."""
     if corosync.has_nodelist and all(node.id for node in corosync.nodes):
         return
     ids = {node.id for node in corosync.nodes}
@@ -105,7 +102,7 @@ def _on_one_ring(corosync: Corosync, configuration: Element, sbd: Sbd | None) ->
 
 
 def of_absent_nodes(absent: Collection[str], manager: str) -> Iterator[Finding]:
-    """Before the first node leaves its manager on a ring that both will share."""
+    """Report offline nodes, which make it unsafe to begin a migration on a shared Corosync ring."""
     if absent:
         yield Finding(
             f"{manager} does not run on {', '.join(sorted(absent))}: there it would start later, with quorum and "

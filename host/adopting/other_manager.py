@@ -1,4 +1,4 @@
-"""The running Corosync and Pacemaker of this machine, by their own tools."""
+"""Queries and controls the Corosync and Pacemaker on this machine through their own tools."""
 
 from __future__ import annotations
 
@@ -19,70 +19,70 @@ from stonith.sbd import SETTINGS, read_settings
 
 PROGRAMS = Path("/usr/sbin")
 ASIDE = ".distrib"
-"""Where dpkg keeps their file while ours has its place."""
+"""The suffix of a Pacemaker program that dpkg has diverted in favour of Pacekeeper's."""
 UNITS = ("pacemaker", "corosync")
-"""In the order in which they are stopped."""
+"""The systemd units, in the order in which they are stopped."""
 RUNS_S_MAX = 120.0
 _LOOK_S = 0.5
 _CONFIGURATION = "crm_config"
 
 
 def read_cib() -> Document:
-    """The CIB with its status. Raises Failure."""
+    """Return Pacemaker's CIB, including the status. Raises Failure."""
     return Document.from_bytes(_tool("cibadmin", "--query").encode(), "Pacemaker's CIB")
 
 
 def corosync_runtime() -> str:
-    """What the running Corosync knows beyond its file. Raises Failure."""
+    """Return Corosync's runtime keys as corosync-cmapctl prints them. Raises Failure."""
     return _tool("corosync-cmapctl", "runtime")
 
 
 def replace_configuration(document: Document) -> None:
-    """Give Pacemaker another configuration. Raises Failure."""
+    """Replace Pacemaker's configuration. Raises Failure."""
     section = document.section("configuration")
     assert section is not None
     _tool("cibadmin", "--replace", "--scope", "configuration", "--xml-pipe", given=document.to_bytes().decode())
 
 
 def merge_status(status: bytes) -> None:
-    """Add this to the status, if it is anything. Raises Failure."""
+    """Merge an XML fragment into Pacemaker's status section, unless it is empty. Raises Failure."""
     if status:
         _tool("cibadmin", "--modify", "--scope", "status", "--xml-pipe", given=status.decode())
 
 
 def set_option(name: str, value: str) -> None:
-    """Let an option of the cluster have a value. Raises Failure."""
+    """Set a cluster option in Pacemaker. Raises Failure."""
     _tool("crm_attribute", "--type", _CONFIGURATION, "--name", name, "--update", value)
 
 
 def forget_option(name: str) -> None:
-    """Let an option have no value. Raises Failure."""
+    """Delete a cluster option in Pacemaker. Raises Failure."""
     _tool("crm_attribute", "--type", _CONFIGURATION, "--name", name, "--delete")
 
 
 def note(name: str, value: str) -> None:
-    """Note something of this node, as agents do. Raises Failure."""
+    """Set a transient attribute of this node in Pacemaker. Raises Failure."""
     _tool("attrd_updater", "--name", name, "--update", value)
 
 
 def wait_until_idle() -> None:
-    """Return when Pacemaker does nothing any more. Raises Failure."""
+    """Wait until Pacemaker has no pending actions. Raises Failure."""
     _tool("crm_resource", "--wait")
 
 
 def mark(document: Document) -> None:
-    """Let it start nothing on any of these nodes, whether or not it is in maintenance mode. Raises Failure."""
+    """Put every node in maintenance, so that Pacemaker starts nothing even if maintenance mode ends. Raises Failure."""
     _tool("cibadmin", "--modify", "--scope", "nodes", "--xml-pipe", given=pacemaker_marks.marking(document).decode())
 
 
 def unmark() -> None:
-    """Undo `mark`. Raises Failure."""
+    """Remove the node maintenance attributes that `mark` set. Raises Failure."""
     if pacemaker_marks.are_in(read_cib()):
         _tool("cibadmin", "--delete-all", "--force", "--xpath", pacemaker_marks.ALL)
 
 
 def sbd() -> Sbd | None:
-    """None: it does not run here."""
+    """Return the configuration of the local sbd, or None if it is not running."""
     if _systemctl("is-active", "--quiet", "sbd").returncode:
         return None
     titles = subprocess.run(["pgrep", "-ax", "sbd"], capture_output=True, text=True, check=False).stdout
@@ -93,7 +93,7 @@ def sbd() -> Sbd | None:
 
 
 def read_sbd(titles: str, settings: str) -> Sbd:
-    """From how its processes call themselves, and its file. Source: sbd(8)."""
+    """Determine sbd's configuration from its process titles and its settings file. Source: sbd(8)."""
     values = read_settings(settings)
     has_option = any(re.match(r"-[a-zA-Z]*[Pc]", word) for word in values.get("SBD_OPTS", "").split())
     will = has_option or not is_false(values.get("SBD_PACEMAKER"))
@@ -101,14 +101,14 @@ def read_sbd(titles: str, settings: str) -> Sbd:
 
 
 def enabled() -> tuple[str, ...]:
-    """Those of the two that start with the machine."""
+    """Return which of the pacemaker and corosync units are enabled."""
     return tuple(unit for unit in UNITS if _systemctl("is-enabled", "--quiet", unit).returncode == 0)
 
 
 def stop(*, keeps_corosync: bool = False) -> None:
-    """Stop both, or Pacemaker alone, and let neither start with the machine by itself. Raises Failure.
+    """Disable Pacemaker and Corosync, stop Pacemaker, and stop Corosync unless `keeps_corosync`.
 
-    In maintenance the services go on.
+    In maintenance mode, the services keep running. Raises Failure.
     """
     run_program(["systemctl", "disable", *UNITS])
     for unit in UNITS[:1] if keeps_corosync else UNITS:
@@ -116,7 +116,7 @@ def stop(*, keeps_corosync: bool = False) -> None:
 
 
 def start(starting_at_boot: Iterable[str]) -> None:
-    """Start both again, and wait until Pacemaker has a coordinator. Raises Failure."""
+    """Enable the given units, start Corosync and Pacemaker, and wait for a DC. Raises Failure."""
     if units := [*starting_at_boot]:
         run_program(["systemctl", "enable", *units])
     run_program(["systemctl", "start", *reversed(UNITS)])
@@ -131,7 +131,7 @@ def _has_coordinator() -> bool:
     try:
         root = read_cib().root
     except Failure:
-        return False  # it is starting
+        return False  # Pacemaker is still starting.
     return root.get("dc-uuid", "") not in ("", "0") and bool(root.findall("status/node_state[@crmd='online']"))
 
 

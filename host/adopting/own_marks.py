@@ -1,4 +1,4 @@
-"""The marks by which nodes say beforehand that they go where this cluster does not see them. Pure."""
+"""Builds the node attributes that announce a node's move to another cluster manager or cluster stack."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from host.adopting.converting import noted_on
 
 
 def marking(document: Document, going: Iterable[Member], engine: str = "") -> list[Request]:
-    """For these lives; `engine`: they go to this one, and not to another manager."""
+    """Return requests that mark the `going` members as leaving, for the stack `engine` or else for another manager."""
     lives = {member.name: {LIFE: str(member.generation)} | ({ENGINE: engine} if engine else {}) for member in going}
     return [
         set_node_attribute(node.id, OTHER_MANAGER, to_text(noted_on(document, node.id) | lives[node.uname]))

@@ -1,8 +1,9 @@
-"""What keeps Pacemaker from starting anything while some nodes of its ring are ours. Pure.
+"""Builds the node attributes that stop Pacemaker from starting resources while it shares Corosync with Pacekeeper.
 
-It has quorum by their votes, takes them for nodes on which nothing runs, and would start their services as soon as
-somebody ended its maintenance mode. So each node is in maintenance, too, by a set that goes before any other of its
-attributes, and that no usual command touches. Source: Pacemaker Explained, "Node Attributes".
+Pacemaker gets quorum from the migrated nodes' votes but assumes that they run nothing. If a user ended maintenance
+mode, it would start their services a second time. Each node is therefore also put in maintenance, with an attribute set
+that has the highest precedence and that ordinary commands do not modify. Source: Pacemaker Explained, "Node
+Attributes".
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ ALL = f"/cib/configuration/nodes/node/instance_attributes[starts-with(@id,'{_SET
 
 
 def marking(document: Document) -> bytes:
-    """What is to be merged into its section `nodes`."""
+    """Return a `nodes` fragment that puts every node in maintenance."""
     section = new_element("nodes")
     for node in document.root.iterfind("configuration/nodes/node"):
         _mark(add_element(section, "node", {"id": node.get("id", "")}))
@@ -23,7 +24,7 @@ def marking(document: Document) -> bytes:
 
 
 def are_in(document: Document) -> bool:
-    """Whether any node has one."""
+    """Return whether any node has the maintenance attribute set of a migration."""
     return bool(document.root.xpath(ALL))
 
 

@@ -1,4 +1,4 @@
-"""Which programs use the running Corosync, on any node of its ring. Source: corosync-cpgtool(8)."""
+"""Determines from Corosync's process groups which cluster manager runs on each node. Source: corosync-cpgtool(8)."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ from heartbeat.corosync.messages import GROUP as OURS
 from host.joining.service import run_program
 
 OF_PACEMAKER = ("crmd", "pacemaker-controld")
-"""The group of its controllers, before and since version 3."""
+"""The process group of Pacemaker's controllers, before and since version 3."""
 Groups = dict[str, frozenset[str]]
-"""The ids of the nodes that are in each."""
+"""The member node IDs of each process group."""
 
 
 def look() -> Groups:
-    """Ask Corosync. Raises Failure."""
+    """Return the process groups of the running Corosync. Raises Failure."""
     return read_groups(run_program(["corosync-cpgtool"]))
 
 
 def read_groups(text: str) -> Groups:
-    """From what the tool prints: below a heading each group's name, and indented lines of process and node."""
+    """Parse corosync-cpgtool's output: a heading, then each group name followed by indented `PID NODE` lines."""
     found: Groups = {}
     name = ""
     for line in text.splitlines()[1:]:
@@ -29,10 +29,10 @@ def read_groups(text: str) -> Groups:
 
 
 def with_pacemaker(groups: Groups) -> frozenset[str]:
-    """The nodes on which it runs."""
+    """Return the IDs of the nodes that run Pacemaker."""
     return frozenset(node for name in OF_PACEMAKER for node in groups.get(name, ()))
 
 
 def with_ours(groups: Groups) -> frozenset[str]:
-    """The nodes on which Pacekeeper runs."""
+    """Return the IDs of the nodes that run Pacekeeper."""
     return groups.get(OURS, frozenset())

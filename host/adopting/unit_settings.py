@@ -1,8 +1,7 @@
-"""What systemd was told of the other manager's units and has to hold for ours, and of the units that it runs.
+"""Transfers systemd customisations from the previous cluster manager's units to Pacekeeper's unit.
 
-People order what their services need before `pacemaker.service`, and give its agents variables and limits.
-
-Source: systemd.unit(5), systemd.exec(5).
+Administrators add dependencies, environment variables and limits to `pacemaker.service`, and their services rely on
+them. Sources: systemd.unit(5), systemd.exec(5).
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ _OF_PACEMAKER = ("corosync.service", _PACEMAKER)
 _HEAD = "# Written by 'crm cluster adopt' of what the former cluster manager's units had; '--back' removes it.\n"
 _OURS = "# Written by 'pacekeeper"
 _OF_INSTALLATION = "pacekeeper.conf"
-"""Keeps Pacemaker from starting on a node of ours."""
+"""The drop-in that prevents Pacemaker from starting on a Pacekeeper node."""
 _DEPENDENCIES = ("After", "Before", "Wants", "Requires", "Requisite", "BindsTo")
 _OF_UNIT = re.compile(r"RequiresMountsFor|(Condition|Assert)\w+")
 _OF_SERVICE = re.compile(r"Environment|EnvironmentFile|ExecStartPre|Limit[A-Z]+")
@@ -43,23 +42,23 @@ _VARIABLE = re.compile(r"^\s*(?:export\s+)?(\w+)=", re.MULTILINE)
 _ASSIGNMENT = re.compile(r"""(?:^|\s)["']?(\w+)=""")
 _ITS_OWN = ("PCMK_", "VALGRIND")
 _KEEP = "PACEKEEPER_KEEP"
-"""Names the variables that reach agents; `heartbeat start` drops all others."""
+"""Lists the environment variables that are passed to agents. `heartbeat start` drops all others."""
 
 
 class UnitSettings(Struct, frozen=True):
-    """Lines for `heartbeat.service`, and a sentence for each that does not come along."""
+    """The settings to add to `heartbeat.service`. `left` has a warning for each setting that is not transferred."""
 
     unit: tuple[str, ...] = ()
     service: tuple[str, ...] = ()
     left: tuple[str, ...] = ()
 
     def lines(self) -> list[str]:
-        """All that come along."""
+        """Return all settings that are transferred."""
         return [*self.unit, *self.service]
 
 
 def of_pacemaker(cib: Document) -> UnitSettings:
-    """What drop-ins, other units and the file of variables say of Corosync and Pacemaker on this node."""
+    """Collect the settings for Corosync and Pacemaker from drop-ins, other units and environment files."""
     starters, resources = Starters(units()), _units_of(cib)
     unit: list[str] = []
     service: list[str] = []
@@ -91,7 +90,10 @@ def of_pacemaker(cib: Document) -> UnitSettings:
 
 
 def of_heartbeat(cib: Document) -> UnitSettings:
-    """What the classic unit waits for; its drop-ins go on holding, as the unit has the same name."""
+    """Collect the dependencies of classic Heartbeat's unit.
+
+    Its drop-ins still apply, since the unit name is the same.
+    """
     own = units().file(drop_in.BEFORE)
     names = [word for key, value in settings_in(own) if key == "After" for word in value.split()] if own else []
     return UnitSettings(
@@ -100,7 +102,7 @@ def of_heartbeat(cib: Document) -> UnitSettings:
 
 
 def carry(settings: UnitSettings) -> None:
-    """Let them hold for our unit, once systemd has read its files. Raises Failure."""
+    """Write the settings to a drop-in, which takes effect at the next daemon-reload. Raises Failure."""
     if not settings.lines():
         drop()
         return
@@ -113,17 +115,17 @@ def carry(settings: UnitSettings) -> None:
 
 
 def drop() -> None:
-    """Undo `carry`."""
-    with suppress(OSError):  # not there, or others have files there
+    """Remove the drop-in with the transferred settings."""
+    with suppress(OSError):  # The file is missing, or the directory contains other files.
         CARRIED.unlink()
         CARRIED.parent.rmdir()
 
 
 def leave_units(to_pacemaker: Document | None = None) -> None:
-    """Take back the drop-ins of the units that our node ran; Pacemaker gets its own for those that it runs as units.
+    """Remove Pacekeeper's drop-ins from resource units, or convert them for the systemd resources in `to_pacemaker`.
 
-    A unit that stays ordered before a manager which does not know it can't be stopped while that one stops.
-    Raises Failure.
+    A unit that remained ordered before a manager that does not know it could not be stopped during that manager's
+    shutdown. Raises Failure.
     """
     theirs = set(_units_of(to_pacemaker, as_units=True)) if to_pacemaker is not None else set()
     try:
@@ -144,7 +146,7 @@ def _in_drop_ins(starters: Starters, unit: str) -> Iterator[tuple[Path, str, str
 
 
 def _variables(line: str) -> list[str]:
-    """The names of those that a line of a unit sets."""
+    """Return the names of the environment variables that a unit file line sets."""
     key, _, value = line.partition("=")
     if key == "EnvironmentFile":
         return _VARIABLE.findall(read_text(Path(value.removeprefix("-"))))
@@ -152,18 +154,24 @@ def _variables(line: str) -> list[str]:
 
 
 def _holds_for_us(key: str, value: str) -> bool:
-    """A command that asks Corosync or Pacemaker would keep our node from starting."""
+    """Return whether a setting can be transferred.
+
+    An ExecStartPre that queries the old cluster would block the start.
+    """
     return key != "ExecStartPre" or not (_OF_MANAGERS.search(value) or re.search(r"\b(pcs|crm\w*)\b", value))
 
 
 def _dependencies(key: str, names: Iterable[str], resources: Sequence[str]) -> list[str]:
-    """Not on what the cluster runs: its stop would wait for the node's, which waits for it."""
+    """Return dependency lines, omitting cluster managers and the units that the cluster runs.
+
+    A dependency on a cluster resource would deadlock the node's shutdown.
+    """
     wanted = [name for name in names if name not in resources and not _OF_MANAGERS.match(name)]
     return [f"{key}={name}" for name in wanted if not drop_in.is_there(name)]
 
 
 def _units_of(cib: Document, *, as_units: bool = False) -> list[str]:
-    """The units that resources stand for, by their own names; `as_units`: not those that Pacemaker has scripts for."""
+    """Return the systemd units that correspond to resources. With `as_units`, omit resources that use init scripts."""
     starters, scripts = Starters(units()), LsbClass({}, {})
     found = []
     for agent in cib.root.iter("primitive", "template"):
