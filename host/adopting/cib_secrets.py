@@ -49,8 +49,9 @@ def missing(document: Document, values: Values) -> Iterator[str]:
             resource, name = primitive.get("id"), pair.get("name")
             if f"{resource}/{name}" not in values:
                 yield (
-                    f"this node has no value for {name} of {resource} in {OF_PACEMAKER}, and can't run it: "
-                    f"'crm resource secret {resource} set {name}' when all nodes have come"
+                    f"this node cannot run {resource}, because the secret parameter {name} is missing "
+                    f"from {OF_PACEMAKER}. After migrating all nodes, run 'crm resource secret "
+                    f"{resource} set {name}'"
                 )
 
 
@@ -59,8 +60,9 @@ def against_going_back(values: Values) -> Iterator[Finding]:
     for name, value in values.items():
         if len(value) > _BYTES_MAX or _as_pacemaker_reads(value) != value:
             yield Finding(
-                f"the secret {name} is not one line of at most {_BYTES_MAX} bytes without blanks at its end",
-                "Pacemaker takes no other: change it first",
+                f"Pacemaker cannot read the secret {name}: it must be one line of at most {_BYTES_MAX} "
+                "bytes without trailing spaces",
+                f"change it first: run 'crm resource secret {name.replace('/', ' set ')}'",
             )
 
 

@@ -115,7 +115,7 @@ def link_and_node_lines(
     called = {node: names.get(node.id) or node.name or node.addresses[0] for node in corosync.nodes}
     own = next((node for node in corosync.nodes if called[node] == here), None)
     if own is None:
-        raise Failure(exit_codes.CONFIG, f"corosync.conf has no address of {here}, by which the others find it")
+        raise Failure(exit_codes.CONFIG, f"corosync.conf contains no address for {here}")
     links = [_own(written, resolve(written), interfaces, only_ipv6=corosync.only_ipv6) for written in own.addresses]
     lines = [*(f"ucast {link.device} {link.address}" for link in links), f"node {here}"]
     for node in corosync.nodes:
@@ -133,7 +133,10 @@ def _own(written: str, found: Sequence[str], interfaces: Sequence[Interface], *,
     link = next((interface for address in meant for interface in there if interface.address == address), None)
     if link is None:
         known = ", ".join(interface.address for interface in interfaces) or "none"
-        text = f"this machine has no address {written}, but corosync.conf says so (it has {known})"
+        text = (
+            f"corosync.conf specifies the address {written}, which this machine does not have (local "
+            f"addresses: {known})"
+        )
         raise Failure(exit_codes.CONFIG, text)
     return link
 
@@ -143,6 +146,6 @@ def _of_another(node: str, written: str, found: Sequence[str], link: Interface) 
     ipv6 = is_ipv6(link.address)
     address = next((each for each in found if is_ipv6(each) == ipv6 and not is_loopback(each)), None)
     if address is None:
-        expected = f"an IPv{6 if ipv6 else 4} address, or a name that has one here"
+        expected = f"an IPv{6 if ipv6 else 4} address, or a host name that resolves to one"
         raise Failure(exit_codes.CONFIG, f"corosync.conf has '{written}' for {node}: expected {expected}")
     return address

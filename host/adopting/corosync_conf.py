@@ -71,7 +71,7 @@ def read_corosync_conf(
         keys = (f"ring{number}_addr" for number in range(LINKS_MAX))
         addresses = tuple(section.get(key) for key in keys if section.all(key))
         if not addresses:
-            raise _wrong(source, section.line, "a node without ring0_addr: expected its address")
+            raise _wrong(source, section.line, "the node entry has no ring0_addr")
         nodes.append(CorosyncNode(section.get("nodeid"), section.get("name"), addresses))
     has_nodelist = bool(nodes)
     if not has_nodelist or not all(node.id for node in nodes):

@@ -63,16 +63,21 @@ def look(engine: Engine, directories: NodeDirectories) -> list[str]:
     if engine == "heartbeat":
         return []
     if not here.is_installed():
-        raise Failure(exit_codes.CONFIG, f"Corosync is not installed: {here.INSTALL}")
+        raise Failure(exit_codes.CONFIG, f"Corosync is not installed. Run '{here.INSTALL}'")
     if running := other_stack.running():
-        raise Failure(exit_codes.CONFIG, f"{running[0]} runs here already, for another cluster: stop it")
+        raise Failure(
+            exit_codes.CONFIG, f"{running[0]} is already running on this node for another cluster. Stop it first"
+        )
     try:
         links = offers(config, tuple(interfaces()), own_ipv6_addresses(config.links))
     except LinkError as error:
         raise Failure(exit_codes.CONFIG, str(error)) from None
     addresses = list(dict.fromkeys(link.address for link in links))
     if local := [address for address in addresses if is_link_local(address)]:
-        raise Failure(exit_codes.CONFIG, f"{local[0]} is link-local: give that link other addresses for Corosync")
+        raise Failure(
+            exit_codes.CONFIG,
+            f"Corosync cannot use the link-local address {local[0]}. Configure other addresses on that link",
+        )
     return addresses
 
 
@@ -118,7 +123,10 @@ def _wait_for_dc(directories: NodeDirectories) -> None:
         if status.view is not None and status.dc:
             return
         if time.monotonic() > until:
-            text = "this node has no DC, and would stop its services with itself: 'heartbeat status' says why"
+            text = (
+                "this node has no DC, so stopping it would also stop its services. Run 'heartbeat status' "
+                "to find the cause"
+            )
             raise Failure(exit_codes.TIMEOUT, text)
         time.sleep(_LOOK_S)
 
@@ -151,7 +159,7 @@ def _ha_cf_for(engine: Engine, directories: NodeDirectories) -> bytes:
     else:
         initdead, name = configuration(directories).initdead, os.uname().nodename
         text = engine_files.ha_cf_for_heartbeat(text, initdead, ring(), name, tuple(interfaces()))
-    _checked(encoded(text), directories, f"can't be made one for {engine}")
+    _checked(encoded(text), directories, f"cannot be converted for 'engine {engine}'")
     return encoded(text)
 
 
@@ -167,8 +175,8 @@ def _prepared(directories: NodeDirectories) -> _Both:
     try:
         return msgspec.json.decode((directories.state / _BOTH).read_bytes(), type=_Both)
     except (OSError, msgspec.MsgspecError) as error:
-        text = f"this node has not the files of both engines ({directories.state / _BOTH}: {error})"
-        raise Failure(exit_codes.CONFIG, f"{text}: take the other nodes to its engine") from None
+        text = f"this node was not prepared for a change of cluster stack ({directories.state / _BOTH}: {error})"
+        raise Failure(exit_codes.CONFIG, f"{text}. Switch the other nodes to the stack that this node uses") from None
 
 
 def _put_ring(files: RingFiles, engine: Engine, directories: NodeDirectories) -> None:

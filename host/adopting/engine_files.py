@@ -40,7 +40,10 @@ def corosync_conf(name: str, config: HaConfig, ids: Mapping[str, int], addresses
     families = {tuple(map(is_ipv6, own)) for own in addresses.values()}
     if len(families) > 1 or not 0 < len(next(iter(families))) <= LINKS_MAX:
         found = "; ".join(f"{node} has {', '.join(own) or 'none'}" for node, own in addresses.items())
-        text = f"Corosync needs an address of each node on each of 1 to {LINKS_MAX} links, in the order of ha.cf"
+        text = (
+            f"Corosync requires 1 to {LINKS_MAX} links, and every node needs an address on each link, in the "
+            "order of ha.cf"
+        )
         raise Failure(exit_codes.CONFIG, f"{text}: {found}")
     first, *others = sorted(ids, key=ids.__getitem__)
     try:

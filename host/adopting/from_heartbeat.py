@@ -94,13 +94,15 @@ def look(directories: NodeDirectories) -> Classic:
     read = read_ha_cf(path, here)
     if read.config is None:
         errors = tuple(f"  {render(problem)}" for problem in read.problems if problem.severity == "error")
-        raise Failure(exit_codes.CONFIG, "Pacekeeper can't take ha.cf as it is; nothing was changed", errors)
+        raise Failure(
+            exit_codes.CONFIG, "cannot migrate: ha.cf has errors or unsupported settings. Nothing was changed", errors
+        )
     try:
         plan = read_plan(directories.config, read.config.for_import())
     except (HaCfUnusable, ImportRefused) as error:
         lines = tuple(f"  {line}" for line in str(error).splitlines())
         raise Failure(
-            exit_codes.CONFIG, "Pacekeeper can't take haresources as it is; nothing was changed", lines
+            exit_codes.CONFIG, "cannot migrate: haresources cannot be imported. Nothing was changed", lines
         ) from None
     others = [node for node in read.config.nodes if node != here]
     return Classic(
@@ -151,20 +153,39 @@ def _answers(address: str, port: int) -> bool:
 def against(classic: Classic) -> Iterator[Finding]:
     """Yield the problems that prevent this node from migrating now."""
     if classic.is_led_by_pacemaker:
-        text = "ha.cf has Heartbeat run Pacemaker, whose services can't go on without it"
-        yield Finding(text, "stop both on all nodes, and begin anew: docs/user/from-heartbeat.md")
+        text = (
+            "Heartbeat is configured to run Pacemaker, and such a cluster cannot be migrated while its "
+            "services are running"
+        )
+        yield Finding(
+            text,
+            "stop Heartbeat on all nodes, which stops the services, and create a new cluster: see 'crm help "
+            "manual from-heartbeat'",
+        )
     if classic.config.watchdog is not None:
-        text = f"ha.cf names a watchdog ({classic.config.watchdog}), which resets this machine when Heartbeat ends"
-        yield Finding(text, "take the line out on all nodes, and let Heartbeat read it: 'systemctl reload heartbeat'")
+        text = (
+            f"ha.cf configures a watchdog ({classic.config.watchdog}), which would reset this machine when "
+            "Heartbeat exits"
+        )
+        yield Finding(text, "on all nodes, remove the watchdog line from ha.cf and run 'systemctl reload heartbeat'")
     if classic.held == heartbeat_here.CHANGING:
-        yield Finding("Heartbeat is starting or moving services just now", "try again when it is done")
+        yield Finding(
+            "Heartbeat is currently starting or moving services", "wait until it has finished, then try again"
+        )
     elif classic.active and classic.runs(here=True):
         names = ", ".join(classic.active)
         if classic.runs(here=False):
-            text = f"this node and {names} both run services, and would take over each other's"
-            yield Finding(text, "have one run all: /usr/share/heartbeat/hb_standby on the other, which then goes first")
+            text = f"services are running both on this node and on {names}, so the migration would trigger a failover"
+            yield Finding(
+                text,
+                "run '/usr/share/heartbeat/hb_standby' on one node, which interrupts and moves its "
+                "services, then migrate that node first",
+            )
         else:
-            yield Finding(f"this node runs the services, and {names} would take them over", f"begin on {names}")
+            yield Finding(
+                f"this node runs the services, and {names} would take them over",
+                f"run 'pacekeeper crm cluster adopt' on {names} first",
+            )
 
 
 def adopt(classic: Classic, directories: NodeDirectories, tell: Tell) -> None:
@@ -181,7 +202,7 @@ def adopt(classic: Classic, directories: NodeDirectories, tell: Tell) -> None:
     try:
         entrance.put(new)
         write_whole(directories.state / FROM_HEARTBEAT, msgspec.json.encode(notes), 0o600)
-        tell("ending Heartbeat; the services go on")
+        tell("stopping Heartbeat; the services keep running")
         heartbeat_here.end(runs_services=classic.runs(here=True))
         is_ours = True
         unit_settings.carry(settings)
@@ -190,7 +211,7 @@ def adopt(classic: Classic, directories: NodeDirectories, tell: Tell) -> None:
         service.enable()
         service.start()
     except BaseException:
-        tell("that failed: Heartbeat is started again")
+        tell("the migration failed; restarting Heartbeat")
         if is_ours:
             service.stop()
             _leave_systemd()
@@ -233,7 +254,7 @@ def _kept(directories: NodeDirectories) -> _Notes:
 def give_back(directories: NodeDirectories, *, runs_services: bool, tell: Tell) -> None:
     """Return this node to Heartbeat, with its original configuration files. Raises Failure."""
     notes = _kept(directories)
-    tell("stopping Pacekeeper; the services go on")
+    tell("stopping Pacekeeper; the services keep running")
     service.stop()
     _leave_systemd()
     put_away(directories)
@@ -242,6 +263,6 @@ def give_back(directories: NodeDirectories, *, runs_services: bool, tell: Tell) 
     tell("starting Heartbeat")
     heartbeat_here.start(notes.at_boot)
     if runs_services:
-        tell("it waits for other nodes (initdead in ha.cf), and takes the services for its own then")
+        tell("Heartbeat waits for the other nodes (initdead in ha.cf) and then resumes control of the services")
         heartbeat_here.wait_until_it_holds(heartbeat_here.ALL)
     (directories.state / FROM_HEARTBEAT).unlink()

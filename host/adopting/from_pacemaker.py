@@ -102,7 +102,7 @@ def look(*, keeps_corosync: bool = False) -> Theirs:
         key_file = Path(corosync.key_file)
         key = key_file.read_bytes() if key_file.exists() else b""
     except OSError as error:
-        raise Failure(exit_codes.CONFIG, f"there is no cluster of Corosync here that can be read: {error}") from None
+        raise Failure(exit_codes.CONFIG, f"cannot read the Corosync configuration: {error}") from None
     document = other_manager.read_cib()
     settings = unit_settings.of_pacemaker(document)
     return Theirs(corosync, key, document, cib_secrets.of_pacemaker(), settings, keeps_corosync)
@@ -116,19 +116,26 @@ def against(theirs: Theirs) -> Iterator[Finding]:
     sbd, is_marked = other_manager.sbd(), pacemaker_marks.are_in(theirs.document)
     yield from objections(theirs.corosync, configuration, machine, sbd, keeps_corosync=theirs.keeps_corosync)
     if theirs.first not in ("", machine) and is_marked != theirs.keeps_corosync:
-        text = f"{theirs.first} has come over {'with' if is_marked else 'without'} its Corosync"
-        yield Finding(text, f"all nodes need one engine: enter the command {'with' if is_marked else 'without'} {KEEP}")
+        text = f"{theirs.first} was migrated {'with' if is_marked else 'without'} Corosync"
+        yield Finding(
+            text,
+            f"repeat the command {'with' if is_marked else 'without'} {KEEP}, because all nodes must use the "
+            "same cluster stack",
+        )
     elif theirs.keeps_corosync and not is_marked:
         yield from of_absent_nodes(_absent(theirs, theirs.document), "Pacemaker")
     if not theirs.keeps_corosync and machine in theirs.names.values():
         try:
             our_ha_cf(theirs.corosync, theirs.names, machine, tuple(interfaces()))
         except Failure as failure:
-            yield Finding(failure.text, "a link has addresses of one family; of IPv4 the first of an interface")
+            yield Finding(
+                failure.text,
+                "use one address family per link in corosync.conf and, for IPv4, the first address of each interface",
+            )
     if not theirs.key:
         yield Finding(
-            f"Corosync has no key ({theirs.corosync.key_file}), from which all nodes could make the same new one",
-            f"'corosync-keygen -l' here, and copy {theirs.corosync.key_file} to the same place on all other nodes",
+            f"Corosync has no key file ({theirs.corosync.key_file}), from which the nodes must derive their shared key",
+            f"run 'corosync-keygen -k {theirs.corosync.key_file}' on this node, and copy that file to all other nodes",
         )
 
 
@@ -146,7 +153,7 @@ def adopt(theirs: Theirs, directories: NodeDirectories, tell: Tell) -> Document:
     """
     here, entrance = os.uname().nodename, JoinFiles(directories)
     entrance.take_back()  # Clean up after an interrupted attempt.
-    tell("maintenance mode: Pacemaker touches no service any more")
+    tell("putting Pacemaker in maintenance mode")
     other_manager.set_option("maintenance-mode", "true")
     if not theirs.first:
         other_manager.set_option(BEGUN, here)
@@ -164,7 +171,7 @@ def adopt(theirs: Theirs, directories: NodeDirectories, tell: Tell) -> Document:
         entrance.put(_files(theirs, here))
         keep_engine(directories.state, "corosync" if keeps else "heartbeat")
         write_whole(directories.state / FROM_PACEMAKER, msgspec.json.encode(Notes(enabled)), 0o600)
-        tell(f"stopping Pacemaker{'' if keeps else ' and Corosync'}; the services go on")
+        tell(f"stopping Pacemaker{'' if keeps else ' and Corosync'}; the services keep running")
         left = other_manager.read_cib()
         other_manager.merge_status(handed_tickets.marking(handed_tickets.marks(left)))
         other_manager.stop(keeps_corosync=keeps)
@@ -174,7 +181,7 @@ def adopt(theirs: Theirs, directories: NodeDirectories, tell: Tell) -> Document:
         service.enable()
         service.start()
     except BaseException:
-        tell("that failed: Pacemaker is started again")
+        tell("the migration failed; restarting Pacemaker")
         _return(theirs.document, enabled, entrance.take_back, keeps_corosync=keeps)
         if left is not None:
             with suppress(Failure):  # Report the original error instead.
@@ -229,7 +236,7 @@ def notes(directories: NodeDirectories) -> Notes:
     try:
         return msgspec.json.decode((directories.state / FROM_PACEMAKER).read_bytes(), type=Notes)
     except (OSError, msgspec.MsgspecError):
-        text = "this node was not taken over from Corosync and Pacemaker, so there is nothing to go back to"
+        text = "cannot roll back: this node was not migrated from Corosync and Pacemaker"
         raise Failure(exit_codes.CONFIG, text) from None
 
 
@@ -242,7 +249,7 @@ def give_back(ours: Document, directories: NodeDirectories, tell: Tell, *, keeps
     here = os.uname().nodename
     noted = next((noted_on(ours, node.id) for node in nodes(ours) if node.uname == here), {})
     cib_secrets.give_back(cib_secrets.of_ours(directories))
-    tell("stopping Pacekeeper; the services go on")
+    tell("stopping Pacekeeper; the services keep running")
     _stop(keeps_corosync=keeps_corosync)
     tell(f"starting {'' if keeps_corosync else 'Corosync and '}Pacemaker")
     _return(ours, enabled, lambda: _put_away(directories), keeps_corosync=keeps_corosync)

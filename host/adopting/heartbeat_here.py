@@ -60,7 +60,7 @@ def end(runs_services: bool) -> None:
     until = time.monotonic() + _ENDS_S_MAX
     while _processes():
         if time.monotonic() > until:
-            raise Failure(exit_codes.TIMEOUT, f"processes of Heartbeat still run after {_ENDS_S_MAX:.0f} s")
+            raise Failure(exit_codes.TIMEOUT, f"Heartbeat is still running after {_ENDS_S_MAX:.0f} s")
         time.sleep(_LOOK_S)
 
 
@@ -77,9 +77,10 @@ def wait_until_it_holds(wanted: str) -> None:
     while (now := _answer(_STATUS, "rscstatus")) != wanted:
         if time.monotonic() > until:
             text = (
-                f"Heartbeat was started, and has '{now}' of its services after {_SETTLES_S_MAX:.0f} s, not '{wanted}'"
+                f"Heartbeat has not acquired its services after {_SETTLES_S_MAX:.0f} s: its resource "
+                f"status is '{now}' instead of '{wanted}'"
             )
-            raise Failure(exit_codes.TIMEOUT, text, ("  its log says why: see logfile in /etc/ha.d/ha.cf",))
+            raise Failure(exit_codes.TIMEOUT, text, ("  Check the log file that /etc/ha.d/ha.cf specifies.",))
         time.sleep(_LOOK_S)
 
 

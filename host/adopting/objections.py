@@ -16,9 +16,9 @@ from stonith.sbd import SETTINGS
 
 KEEP = "--keep-corosync"
 _TIMES_THAT_FENCE = {
-    "stonith-watchdog-timeout": "counts on sbd's watch over Pacemaker",
-    "fencing-watchdog-timeout": "counts on sbd's watch over Pacemaker",
-    "node-pending-timeout": "has Pacemaker fence a node of the ring on which it does not run",
+    "stonith-watchdog-timeout": "relies on sbd monitoring Pacemaker",
+    "fencing-watchdog-timeout": "relies on sbd monitoring Pacemaker",
+    "node-pending-timeout": "makes Pacemaker fence Corosync members that do not run Pacemaker",
 }
 
 
@@ -37,33 +37,39 @@ def objections(
     for primitive in configuration.iter("primitive", "template"):
         kind = (primitive.get("type") or "").lower()
         if not keeps_corosync and (needs := what_needs_corosync(primitive)):
-            yield Finding(f"resource {primitive.get('id')} is {needs}, which lives on Corosync", _KEEP_IT)
+            yield Finding(f"resource {primitive.get('id')} is {needs}, which requires Corosync", _KEEP_IT)
         elif why := why_not_run(primitive.get("class")):
             yield Finding(f"resource {primitive.get('id')}: {why}", _STAY)
         elif (primitive.get("provider"), kind) == ("pacemaker", "remote"):
             name = primitive.get("id", "")
             yield Finding(
-                f"remote node {name} has Pacemaker's own executor", _comes_later(name, "remote", "delete its resource")
+                f"remote node {name} runs Pacemaker Remote, which Pacekeeper cannot connect to",
+                _comes_later(name, "remote", "delete its resource"),
             )
         elif name := values_of([primitive], "meta_attributes").get("remote-node", ""):
-            text = f"guest node {name}, in {primitive.get('id')}, has Pacemaker's own executor"
+            text = (
+                f"guest node {name} in {primitive.get('id')} runs Pacemaker Remote, which Pacekeeper cannot connect to"
+            )
             yield Finding(text, _comes_later(name, "guest", "delete 'remote-node' from its resource"))
     for bundle in configuration.iter("bundle"):
         if bundle.find("primitive") is not None:
-            yield Finding(f"bundle {bundle.get('id')}: Pacemaker's own executor runs in its containers", _BUNDLE)
+            yield Finding(f"bundle {bundle.get('id')} runs Pacemaker Remote in its containers", _BUNDLE)
     if corosync.quorum_device and not keeps_corosync:
-        text = f"the cluster has a quorum device ({corosync.quorum_device}), which belongs to Corosync"
-        yield Finding(text, f"{_KEEP_IT}; or remove it first, and let an arbiter do its work (ha.cf)")
+        text = f"the cluster has a quorum device ({corosync.quorum_device}), which requires Corosync"
+        yield Finding(text, f"{_KEEP_IT}, or remove the device first and configure an arbiter in ha.cf afterwards")
     if keeps_corosync:
         yield from _on_one_ring(corosync, configuration, sbd)
     elif sbd is not None:
-        yield Finding("sbd runs, and ends with Corosync", f"{_KEEP_IT}; or use another fencing device first")
+        yield Finding(
+            "sbd is running and would stop together with Corosync",
+            f"{_KEEP_IT}, or switch to another fencing device first",
+        )
     yield from _not_met(corosync, configuration)
     names = sorted(node.get("uname", "") for node in configuration.iter("node"))
     if machine not in names:
         yield Finding(
-            f"this machine is called {machine}, and the cluster's nodes {', '.join(names)}: it needs its node's name",
-            "give it the name that the cluster has for it: hostnamectl hostname NAME",
+            f"the host name {machine} does not match any node name in the cluster ({', '.join(names)})",
+            "run 'hostnamectl set-hostname NAME', where NAME is this machine's node name",
         )
 
 
@@ -77,27 +83,30 @@ def _not_met(corosync: Corosync, configuration: Element) -> Iterator[Finding]:
         name = node.get("uname", "")
         if node.get("type") != "remote" and node.get("id") not in ids and name not in names:
             yield Finding(
-                f"neither corosync.conf nor the running Corosync says which address {name} has",
-                "start that node, or remove it; or write it into the nodelist of all nodes, with name and nodeid",
+                f"cannot determine the address of {name} from corosync.conf or the running Corosync",
+                "start that node, remove it, or add it with its name and nodeid to the nodelist on all nodes",
             )
 
 
 def _on_one_ring(corosync: Corosync, configuration: Element, sbd: Sbd | None) -> Iterator[Finding]:
     if sbd is not None and not sbd.has_disks:
-        yield Finding("sbd runs without a disk, and resets this machine when Pacemaker ends", _SBD_AWAY)
+        yield Finding("diskless sbd is running and would reset this machine when Pacemaker stops", _SBD_AWAY)
     elif sbd is not None and sbd.watches_cluster:
-        yield Finding("sbd watches the cluster, and may reset this machine once Pacemaker has ended", _DISKS_ALONE)
+        yield Finding("sbd monitors the cluster and may reset this machine when Pacemaker stops", _DISKS_ALONE)
     for pair in configuration.iterfind("crm_config//nvpair"):
         name, value = pair.get("name", ""), pair.get("value", "")
         if name in _TIMES_THAT_FENCE and any(digit in value for digit in "123456789"):
-            remedy = f"crm_attribute --type crm_config --name {name} --delete"
+            remedy = (
+                "make sure that fencing does not depend on this option, then run 'crm_attribute --type "
+                f"crm_config --name {name} --delete'"
+            )
             yield Finding(f"{name}={value} {_TIMES_THAT_FENCE[name]}", remedy)
     called = {node.get("id"): node.get("uname", "") for node in configuration.iterfind("nodes/node")}
     for node in corosync.nodes:
         if (name := called.get(node.id, "")) and name != (node.name or node.addresses[0]):
             yield Finding(
-                f"corosync.conf does not say that node {node.id} is called {name}",
-                f"write 'name: {name}' into its entry on all nodes, then 'corosync-cfgtool -R'",
+                f"corosync.conf does not give node {node.id} the name {name}",
+                f"add 'name: {name}' to its nodelist entry on all nodes, then run 'corosync-cfgtool -R'",
             )
 
 
@@ -105,27 +114,30 @@ def of_absent_nodes(absent: Collection[str], manager: str) -> Iterator[Finding]:
     """Report offline nodes, which make it unsafe to begin a migration on a shared Corosync ring."""
     if absent:
         yield Finding(
-            f"{manager} does not run on {', '.join(sorted(absent))}: there it would start later, with quorum and "
-            "without knowing of the change, and run the services a second time",
-            "start it there first, or remove the node from the cluster",
+            f"{manager} is not running on {', '.join(sorted(absent))}. If it started there later, it "
+            "would have quorum, be unaware of the migration and start the services a second time, which "
+            "can corrupt data",
+            f"run 'systemctl start {'pacemaker' if manager == 'Pacemaker' else 'heartbeat'}' there "
+            "first, or remove the node from the cluster",
         )
 
 
 def _comes_later(name: str, kind: str, how: str) -> str:
     return (
-        f"move its services away and {how}; after the adoption put Pacekeeper in the place of pacemaker_remote there, "
-        f"and 'crm cluster add --{kind} {name}' brings it back"
+        f"move its services to other nodes and {how}. After the migration, replace pacemaker_remote with "
+        f"Pacekeeper there and run 'crm cluster add --{kind} {name}'"
     )
 
 
-_KEEP_IT = f"'crm cluster adopt {KEEP}' replaces Pacemaker alone"
+_KEEP_IT = f"run 'pacekeeper crm cluster adopt {KEEP}' to replace only Pacemaker"
 _DISKS_ALONE = (
-    f"let it watch its disks alone: in {SETTINGS} of each node SBD_PACEMAKER=no and SBD_SYNC_RESOURCE_STARTUP=no, and "
-    "neither -P nor -c in SBD_OPTS; then 'systemctl restart corosync' there, one node after the other"
+    f"in {SETTINGS} on each node, set SBD_PACEMAKER=no and SBD_SYNC_RESOURCE_STARTUP=no, and remove -P "
+    "and -c from SBD_OPTS. Then run 'systemctl restart corosync' on one node at a time, which moves "
+    "that node's services"
 )
 _SBD_AWAY = (
-    "give it a disk or use another fencing device, and restart each node's cluster without it; afterwards 'watchdog' "
-    "in ha.cf can do its work"
+    "give sbd a disk or configure another fencing device, then restart the cluster on each node. After "
+    "the migration, 'watchdog' in ha.cf can replace diskless sbd"
 )
-_BUNDLE = "stop and delete it, and configure it again after the adoption: its image can stay as it is"
-_STAY = "take it out of the configuration first, or stay with Pacemaker"
+_BUNDLE = "stop and delete the bundle, then configure it again after the migration. Its image needs no changes"
+_STAY = "remove the resource from the configuration first, or continue to use Pacemaker"

@@ -123,7 +123,9 @@ def start(starting_at_boot: Iterable[str]) -> None:
     until = time.monotonic() + RUNS_S_MAX
     while not _has_coordinator():
         if time.monotonic() > until:
-            raise Failure(exit_codes.TIMEOUT, f"Pacemaker was started, and has no DC after {RUNS_S_MAX:.0f} s")
+            raise Failure(
+                exit_codes.TIMEOUT, f"Pacemaker was started but has not elected a DC after {RUNS_S_MAX:.0f} s"
+            )
         time.sleep(_LOOK_S)
 
 

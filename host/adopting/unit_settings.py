@@ -29,7 +29,7 @@ CARRIED = Path("/etc/systemd/system/heartbeat.service.d/adopted.conf")
 ENVIRONMENTS = (Path("/etc/default/pacemaker"), Path("/etc/sysconfig/pacemaker"))
 _PACEMAKER = "pacemaker.service"
 _OF_PACEMAKER = ("corosync.service", _PACEMAKER)
-_HEAD = "# Written by 'crm cluster adopt' of what the former cluster manager's units had; '--back' removes it.\n"
+_HEAD = "# Written by 'crm cluster adopt' from the previous cluster manager's units; '--back' removes it.\n"
 _OURS = "# Written by 'pacekeeper"
 _OF_INSTALLATION = "pacekeeper.conf"
 """The drop-in that prevents Pacemaker from starting on a Pacekeeper node."""
@@ -65,7 +65,9 @@ def of_pacemaker(cib: Document) -> UnitSettings:
     left: list[str] = []
     for name in _OF_PACEMAKER:
         if (own := units().file(name)) is not None and own.is_relative_to("/etc"):
-            left.append(f"{own} is put aside: what is to hold of it belongs into 'systemctl edit heartbeat'")
+            left.append(
+                f"{own} will no longer be used. Add any settings that you still need with 'systemctl edit heartbeat'"
+            )
         for path, key, value in _in_drop_ins(starters, name):
             if key in _DEPENDENCIES:
                 unit += _dependencies(key, value.split(), resources)
@@ -74,14 +76,16 @@ def of_pacemaker(cib: Document) -> UnitSettings:
             elif _OF_SERVICE.fullmatch(key) and name == _PACEMAKER and value and _holds_for_us(key, value):
                 service.append(f"{key}={value}")
             elif key not in _WITHOUT_EFFECT and value:
-                left.append(f"{path}: {key}= does not come along; 'systemctl edit heartbeat' if it is to hold")
+                left.append(
+                    f"{path}: {key}= is not migrated. If you still need it, add it with 'systemctl edit heartbeat'"
+                )
         unit += _dependencies("After", starters.ordered_before(name), resources)
         for place, linked in starters.linked_to(name):
             unit += _dependencies(place.capitalize(), [linked], resources)
     for path in ENVIRONMENTS:
         variables = [name for name in _VARIABLE.findall(read_text(path)) if not name.startswith("VALGRIND")]
         if its_own := [name for name in variables if name.startswith("PCMK_")]:
-            left.append(f"{path}: {', '.join(its_own)} are settings of Pacemaker's daemons, and not of ours")
+            left.append(f"{path}: Pacekeeper ignores these Pacemaker settings: {', '.join(its_own)}")
         if len(its_own) < len(variables):
             service.append(f"EnvironmentFile=-{path}")
     if names := sorted({name for line in service for name in _variables(line) if not name.startswith(_ITS_OWN)}):
