@@ -1,4 +1,4 @@
-"""The commands that an installation has, each with its function."""
+"""Maps each installed command to its entry point."""
 
 DAEMONS = {
     "pacemaker-based": "crmsh.tools.daemon_metadata:main_based",
@@ -6,7 +6,7 @@ DAEMONS = {
     "pacemaker-fenced": "crmsh.tools.daemon_metadata:main_fenced",
     "pacemaker-schedulerd": "crmsh.tools.daemon_metadata:main_schedulerd",
 }
-"""What crmsh and pcs ask for descriptions of options."""
+"""The Pacemaker daemon names that crmsh and pcs run to get option metadata."""
 CARRIED_OUT = DAEMONS | {
     "attrd_updater": "crmsh.tools.attrd_updater:main",
     "cibadmin": "crmsh.tools.cibadmin:main",
@@ -32,7 +32,7 @@ CARRIED_OUT = DAEMONS | {
     "pacemakerd": "crmsh.tools.pacemakerd:main",
     "stonith_admin": "crmsh.tools.stonith_admin:main",
 }
-"""What agents and other programs call all the time: a process of the node can carry it out (`crmsh.warm`)."""
+"""The frequently called tools, which a preloaded server process can run (`crmsh.warm`)."""
 TOOLS = CARRIED_OUT | {
     "cibsecret": "crmsh.shell.cibsecret:main",
     "crm_report": "crmsh.shell.crm_report:main",
@@ -44,7 +44,7 @@ TOOLS = CARRIED_OUT | {
     "hb_standby": "crmsh.tools.hb_moves:main_standby",
     "hb_takeover": "crmsh.tools.hb_moves:main_takeover",
 }
-"""With those that work for longer than a start takes."""
+"""All tools, including those for which start-up time is insignificant."""
 COMMANDS = TOOLS | {
     "crm": "crmsh.shell.crm:main",
     "heartbeat": "heartbeat.command:main",
@@ -58,4 +58,4 @@ ON_THIS_MACHINE = {
     "reopen-logs": "crmsh.tools.reopen_logs:main",
     "take-back": "crmsh.tools.placing:main_take_back",
 }
-"""What `pacekeeper` does beside carrying out a command: `pacekeeper place`."""
+"""The subcommands of `pacekeeper` that are not commands of their own, such as `pacekeeper place`."""

@@ -1,10 +1,10 @@
-"""All that a cluster needs to come back on fresh machines, in one file.
+"""Saves a cluster's configuration in one file, and restores it on new machines.
 
-- `archive`: what a backup holds, and its bytes
-- `needs`: which files of a machine a configuration relies on
-- `ring`: Corosync's files, where it is the engine
-- `taking`: making a backup on a node
-- `fitting`: the files with which one machine becomes a node again, and what speaks against that
-- `survivors`: which nodes of the cluster still run
-- `restoring`: putting the files in place and starting the node
+- `archive`: the backup file format
+- `needs`: the system files that a configuration depends on
+- `ring`: Corosync's files
+- `taking`: creation of a backup
+- `fitting`: validation of a backup and its adaptation to the local machine
+- `survivors`: detection of nodes that are still running
+- `restoring`: installation of the files and start of the node
 """

@@ -1,12 +1,14 @@
-"""What a backup holds, and its bytes: a tar file packed with gzip, so that people can look into it. Pure.
+"""Encodes and decodes backups. A backup is a gzip-compressed tar file, so that standard tools can inspect it.
 
-    backup.json         what it is of, and each other member with its mode, owner and digest
-    cib.xml             the configuration
-    config/ha.cf        below the directory of the configuration,
-    state/secrets/…     of the state,
-    machine/usr/…       and of the machine's root
+| Member | Content |
+|---|---|
+| `backup.json` | the origin, and the mode, owner and digest of the other members |
+| `cib.xml` | the cluster configuration |
+| `config/` | files from the configuration directory |
+| `state/` | files from the state directory |
+| `machine/` | other files, relative to the root directory |
 
-It is read in memory and never unpacked: no name or link in it leads anywhere by itself.
+The archive is read in memory and never extracted, so its paths and links cannot affect the file system.
 """
 
 from __future__ import annotations
@@ -29,9 +31,9 @@ from ipc.version import VERSION
 from manage.ground.failure import Failure
 
 FORMAT = 1
-"""Later versions only add fields with defaults; another number is for what can't be said in this way."""
+"""The format version. It changes only for incompatible changes, not for new fields that have defaults."""
 BYTES_MAX = 256 * 1024 * 1024
-"""Of all members together, unpacked."""
+"""The maximum uncompressed size of a backup."""
 FILES_MAX = 10_000
 _CONTENTS, _CIB = "backup.json", "cib.xml"
 _EXPECTED = "expected a file that 'crm cluster backup' wrote"
@@ -39,11 +41,11 @@ Place = Literal["config", "state", "machine"]
 
 
 class SavedFile(Struct, frozen=True):
-    """A file of the node on which the backup was made."""
+    """A file in a backup."""
 
     place: Place
     name: str
-    """Relative to its place."""
+    """The path, relative to the directory that `place` identifies."""
     content: bytes
     mode: int
     user: str = "root"
@@ -51,7 +53,7 @@ class SavedFile(Struct, frozen=True):
 
 
 class BackupOrigin(Struct, frozen=True):
-    """Where and when a backup was made, and what is known of that node besides its files."""
+    """The time of a backup and information about the node on which it was made."""
 
     node: str
     made_at: Annotated[int, Meta(ge=0, lt=2**36)]
@@ -59,15 +61,15 @@ class BackupOrigin(Struct, frozen=True):
     version: str
     interfaces: tuple[Interface, ...] = ()
     packaged: dict[str, str] = {}
-    """Files that the configuration relies on and that are not saved, with the package that brings each."""
+    """The required files that were not saved because a package provides them, each with the package name."""
     tickets: tuple[str, ...] = ()
-    """Those that were granted."""
+    """The tickets that were granted at the time."""
     has_console: bool = False
     has_sbd: bool = False
 
 
 class Backup(Struct, frozen=True):
-    """A whole cluster, but for its services' own software and data."""
+    """A backup of a cluster. It excludes the software and data of the managed services."""
 
     origin: BackupOrigin
     cib: bytes
@@ -94,7 +96,7 @@ class _Contents(_Format, frozen=True):
 
 
 def to_bytes(backup: Backup) -> bytes:
-    """The file. Raises Failure where it would be more than can be read again."""
+    """Encode a backup. Raises Failure if it exceeds the limits that apply when it is read."""
     entries = tuple(_Entry(f.place, f.name, f.mode, f.user, f.group, _digest(f.content)) for f in backup.files)
     contents = msgspec.json.format(msgspec.json.encode(_Contents(FORMAT, backup.origin, _digest(backup.cib), entries)))
     members = {_CONTENTS: contents, _CIB: backup.cib} | {f"{f.place}/{f.name}": f.content for f in backup.files}
@@ -112,7 +114,7 @@ def to_bytes(backup: Backup) -> bytes:
 
 
 def from_bytes(data: bytes, source: str) -> Backup:
-    """What a file holds, if it is a backup and whole. Raises Failure."""
+    """Decode a backup and verify its digests. Raises Failure if it is invalid or damaged."""
     members = _members(data, source)
     if _CONTENTS not in members:
         raise _refused(source, f"is no backup of a cluster: it has no {_CONTENTS}")

@@ -1,7 +1,7 @@
-"""The files with which one machine becomes a node of a saved cluster, and what speaks against that. Pure.
+"""Validates a backup and adapts its files to the machine on which it is restored, without I/O.
 
-A restore starts no service and fences no node: nobody here can know whether the old machines are off, nor whether the
-services' data are back. So the configuration is restored in maintenance.
+The configuration is restored in maintenance mode, so that no service is started and no node is fenced. A restore cannot
+know whether the old machines are powered off or whether the services' data has been restored.
 """
 
 from __future__ import annotations
@@ -37,11 +37,11 @@ from manage.ground.failure import Failure
 
 _MAINTENANCE = "/cib/configuration/crm_config/cluster_property_set/nvpair[@name='maintenance-mode']"
 _OF_ONE_NODE = ("console.pem",)
-"""Beside ha.cf, and of no use under another name."""
+"""The configuration files that are valid only on the node that made the backup."""
 
 
 class Fitted(Struct, frozen=True):
-    """A backup as one machine is to have it."""
+    """The files of a backup as adapted to one machine, and any problems that prevent the restore."""
 
     files: tuple[SavedFile, ...]
     config: HaConfig
@@ -49,11 +49,11 @@ class Fitted(Struct, frozen=True):
     nodes: tuple[str, ...]
     findings: tuple[Finding, ...]
     ring: Ring | None = None
-    """Where it is the engine."""
+    """The Corosync configuration, if the cluster uses Corosync."""
 
 
 def fitted(backup: Backup, here: Machine, moved: Mapping[str, str], source: str) -> Fitted:
-    """`moved`: the new addresses of nodes by their old ones. Raises Failure where no node can be made of it."""
+    """Adapt a backup to this machine. `moved` maps old node addresses to new ones. Raises Failure if it is unusable."""
     document = _document(backup.cib, f"{source}: cib.xml")
     texts = {file.name: file.content for file in backup.files if file.place == "config"}
     saved = _config(texts.get(HA_CF, b""), backup.origin.node, source)
@@ -96,7 +96,9 @@ def _document(cib: bytes, source: str) -> Document:
 
 
 def _at_rest(document: Document) -> bytes:
-    """In maintenance, whatever sets and rules there are. Its admin_epoch lets it win where nodes start together."""
+    """Return the CIB with maintenance mode enabled unconditionally. admin_epoch is incremented, so that this CIB takes
+    precedence when nodes start together.
+    """
     requests = [Request("delete", xpath=_MAINTENANCE, multiple=True)] if document.root.xpath(_MAINTENANCE) else []
     apply_requests(document, [*requests, set_property("maintenance-mode", "true")])
     document.set_attribute(document.root, "admin_epoch", str(document.version.admin_epoch + 1))
@@ -131,13 +133,13 @@ def _unusable(problems: Sequence[Problem], source: str) -> Failure:
 
 
 def _ha_cf(data: bytes, saved: HaConfig, origin: BackupOrigin, here: Machine, moved: Mapping[str, str]) -> bytes:
-    """With the nodes' addresses of today, and this machine's names of interfaces."""
+    """Return the saved ha.cf with the new node addresses and this machine's interface names."""
     text = data.decode(errors="surrogateescape")
     used = [each for each in origin.interfaces if any(link.device == each.device for link in saved.links)]
     try:
-        # A file that was written by hand may name the other nodes alone.
+        # A manually written file may list only the other nodes' addresses.
         text = with_node(text, origin.node, [(each.device, each.address) for each in used if _is_named(each, saved)])
-        for number, old in enumerate(moved):  # in two steps: two nodes may have changed places
+        for number, old in enumerate(moved):  # Use placeholders, since two nodes may have swapped addresses.
             text = with_moved_address(text, old, f"moved-{number}")
         for number, new in enumerate(moved.values()):
             text = with_moved_address(text, f"moved-{number}", new)
@@ -148,7 +150,7 @@ def _ha_cf(data: bytes, saved: HaConfig, origin: BackupOrigin, here: Machine, mo
 
 
 def _is_named(interface: Interface, config: HaConfig) -> bool:
-    """Whether it is on a link to single peers."""
+    """Return whether an interface address belongs to a unicast link."""
     lines = [link for link in config.links if isinstance(link, Ucast) and link.device == interface.device]
     if is_link_local(interface.address):
         return any(is_link_local(line.address) for line in lines)
@@ -156,15 +158,15 @@ def _is_named(interface: Interface, config: HaConfig) -> bool:
 
 
 def _device(saved: Interface, address: str, here: Machine) -> str:
-    """The interface that is in the network of a saved one; its old name where none is."""
+    """Return the local interface that is in a saved interface's network, or the saved name if there is none."""
     near = [each.device for each in here.interfaces if parsed(address) in each.network]
-    if is_link_local(address):  # every interface is in that network
+    if is_link_local(address):  # Every interface is in the link-local network.
         near = [each.device for each in here.interfaces if each.address == plain(address)]
     return near[0] if near and saved.device not in near else saved.device
 
 
 def _about_addresses(config: HaConfig, here: Machine, nodes: int) -> Iterator[Finding]:
-    """The others send to the addresses in ha.cf, so one of each link has to be this machine's."""
+    """Report each link on which this machine lacks an address that the other nodes would send to."""
     for device in dict.fromkeys(link.device for link in config.links):
         lines = [link for link in config.links if link.device == device]
         for ipv6 in sorted({_says_ipv6(link) for link in lines}, key=str):
@@ -181,12 +183,12 @@ def _about_addresses(config: HaConfig, here: Machine, nodes: int) -> Iterator[Fi
 
 
 def _says_ipv6(link: Link) -> bool | None:
-    """None: a name, which may be of either family."""
+    """Return whether a link uses IPv6, or None if it uses a host name that could resolve to either family."""
     if isinstance(link, Ucast):
         return is_ipv6(link.address) if is_address(link.address) else link.only_ipv6 or None
     return isinstance(link, Mcast) and is_ipv6(link.group)
 
 
 def is_address(word: str) -> bool:
-    """Whether it is an address, and no name."""
+    """Return whether a string is an IP address rather than a host name."""
     return parsed(word) is not None

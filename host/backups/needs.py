@@ -1,6 +1,6 @@
-"""Which files of a machine a configuration relies on, outside of the cluster's own directories. Pure.
+"""Lists the files outside the cluster's own directories that a configuration depends on, without I/O.
 
-A backup looks in these places, and a restore writes to no others.
+A backup reads these paths, and a restore refuses to write to any others.
 """
 
 from __future__ import annotations
@@ -20,21 +20,21 @@ SETTINGS = (
     PurePosixPath(CONSOLE_OPTIONS),
     *(PurePosixPath(family.settings, name) for family in (DEBIAN, FEDORA) for name in ("heartbeat", "sbd")),
 )
-"""People write these, also where a package has brought them."""
+"""Settings files that administrators edit. They are saved even if a package owns them."""
 _UNITS = PurePosixPath("/etc/systemd/system")
 _DROP_INS = (_UNITS / "heartbeat.service.d", _UNITS / "resource-agents-deps.target.d", _UNITS / "sbd.service.d")
 PLACED = (_UNITS / "heartbeat.service.d/pacemaker.conf", _UNITS / ON_COROSYNC)
-"""Come when a machine has become a node. Before that they would have the real Pacemaker started."""
+"""Drop-ins that are installed only once the machine is a node. Restoring them earlier would start Pacemaker."""
 _FILES_OF_DEVICES = ("identity_file", "password_script", "passwd_script")
-"""Parameters of fence agents. Source: the fence-agents' common options."""
+"""The common fence agent parameters that name a file."""
 _KEEPALIVED = PurePosixPath("/etc/keepalived")
-"""Where an import puts the programs for notify scripts, each with a file of its name for sudo."""
+"""The directory in which a keepalived import creates notify wrappers. Each has a sudoers file of the same name."""
 _PATH = re.compile(r"(?<![\w/.:$}-])/[\w/.+@-]+")
 _NOT_LASTING = ("run", "var", "tmp", "dev", "proc", "sys")
 
 
 def programs(document: Document) -> list[PurePosixPath]:
-    """Where agents, units, alerts and the keys of fence devices may be; not all of these exist."""
+    """Return the possible paths of agents, units, alert scripts and fencing credentials. Some may not exist."""
     found = [path for resource in resources(document) for path in _of_resource(resource)]
     found += [*_alerts(document), *callers(document), *named_in(_values(document, "track", "script"))]
     for alert in (path for path in _alerts(document) if path.parent == _KEEPALIVED):
@@ -44,15 +44,16 @@ def programs(document: Document) -> list[PurePosixPath]:
 
 
 def callers(document: Document) -> list[PurePosixPath]:
-    """The files that name people's scripts and certificates: those of virtual servers, and for notify scripts."""
+    """Return the IPVS configurations and notify wrappers, which may refer to further scripts and certificates."""
     found = [PurePosixPath(path) for path in _values(document, "ipvs", "config")]
     return _plain([*found, *(path for path in _alerts(document) if path.parent == _KEEPALIVED)])
 
 
 def named_in(texts: Iterable[str]) -> list[PurePosixPath]:
-    """The paths in commands or in such files, but for those of passing state.
+    """Return the absolute paths that the texts mention, except those in directories for runtime data. keepalived.conf
+    is always excluded.
 
-    Never keepalived.conf: with it a machine's own keepalived would take the addresses at its next boot.
+    If it were restored, the system's keepalived would claim the virtual IPs at the next boot.
     """
     lines = (line for text in texts for line in text.splitlines() if not re.match(r"(@\S+)?\s*(#|path\s)", line))
     paths = _plain([PurePosixPath(path) for line in lines for path in _PATH.findall(line)])
@@ -64,13 +65,13 @@ def _alerts(document: Document) -> list[PurePosixPath]:
 
 
 def _values(document: Document, agent: str, parameter: str) -> list[str]:
-    """Of a shipped agent's parameter, on whichever node."""
+    """Return all configured values of a parameter of an ocf:pacekeeper agent."""
     path = f".//primitive[@provider='pacekeeper'][@type='{agent}']/instance_attributes/nvpair[@name='{parameter}']"
     return [pair.get("value", "") for pair in document.root.iterfind(path)]
 
 
 def directories(document: Document) -> list[PurePosixPath]:
-    """Where files belong to those: what the agents of one provider share, and drop-ins."""
+    """Return the directories that hold supporting files: OCF provider directories and systemd drop-ins."""
     found = [*_DROP_INS]
     for resource in resources(document):
         if resource.standard == "ocf":
@@ -94,7 +95,7 @@ def _of_resource(resource: ConfiguredResource) -> Iterator[PurePosixPath]:
 
 
 def _units(name: str) -> list[str]:
-    """The file of a unit, and of the template that it is an instance of. Source: systemd.unit(5)."""
+    """Return the file names of a systemd unit and, for an instance, of its template. Source: systemd.unit(5)."""
     stem, _, kind = name.rpartition(".")
     if kind not in ("service", "socket", "mount", "timer", "path", "target"):
         stem, kind = name, "service"

@@ -1,4 +1,4 @@
-"""Putting a backup's files in place on this machine, and starting its node."""
+"""Installs the files of a backup on this machine and starts the node."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from manage.ground.whole_files import write_whole
 
 
 def missing_packages(origin: BackupOrigin, root: Path = Path("/")) -> Iterator[Finding]:
-    """A service whose agent is missing would be stopped, or never be started."""
+    """Report missing packaged files. A service whose agent is missing would be stopped or never started."""
     for name, package in origin.packaged.items():
         if not (root / name.lstrip("/")).exists():
             yield Finding(f"the configuration needs {name}, which is missing", f"install the package {package}")
@@ -37,9 +37,9 @@ def restore(
     root: Path = Path("/"),
     engine: Engine = "heartbeat",
 ) -> None:
-    """Let this machine be a node with these files. Where that fails, it is as before. Raises Failure, OSError.
+    """Install the files and start the node. On error, undo all changes and raise Failure or OSError.
 
-    What is done stays open at the node's `JoinFiles`, to be kept.
+    On success, the caller must commit the changes through `JoinFiles`.
     """
     entrance = JoinFiles(directories)
     tops = {"config": directories.config, "state": directories.state, "machine": root}
@@ -62,7 +62,7 @@ def restore(
             service.run_program(["systemctl", "add-requires", "heartbeat.service", "sbd.service"])
         _tell_systemd()
         if engine == "corosync":
-            processes.stop()  # one that its package has started, with another file
+            processes.stop()  # The package may have started Corosync with its default configuration.
             undo.callback(processes.stop)
             undo.callback(service.stop)
         service.start()
@@ -72,7 +72,7 @@ def restore(
 
 
 def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:
-    """Write a file that is no cluster's alone. Returns where another one of its name is kept."""
+    """Write a file that `JoinFiles` does not manage. Return the backup path of the file that it replaces, if any."""
     if path.is_file() and path.read_bytes() == file.content:
         return None
     aside = Path(f"{path}~") if os.path.lexists(path) else None
@@ -85,7 +85,7 @@ def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:
             undo.callback(directory.rmdir)
     write_whole(path, file.content, file.mode)
     undo.callback(path.unlink)
-    with suppress(LookupError):  # without that account it is root's
+    with suppress(LookupError):  # If the account does not exist, root owns the file.
         shutil.chown(path, file.user, file.group)
     return aside
 

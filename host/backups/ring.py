@@ -1,4 +1,4 @@
-"""Corosync's part of a backup, where it is the engine. Pure."""
+"""Selects and adapts the Corosync files in a backup, without I/O."""
 
 from __future__ import annotations
 
@@ -26,16 +26,16 @@ _SETTINGS = (
 
 
 class Ring(Struct, frozen=True):
-    """What a corosync.conf says."""
+    """The files and node addresses of a Corosync configuration."""
 
     files: tuple[PurePosixPath, ...]
-    """Those that people write, also where a package has brought them; not all of these exist."""
+    """The files to save, even if a package owns them. Some may not exist."""
     addresses: dict[str, tuple[str, ...]]
-    """Of each node, by its name."""
+    """The addresses of each node, keyed by node name."""
 
 
 def read(data: bytes, source: object = CONF) -> Ring:
-    """Raises Failure."""
+    """Parse corosync.conf. Raises Failure if it is invalid or has no node list."""
     try:
         root = parse(decoded(data))
         addresses = {node.name: tuple(node.addresses.values()) for node in node_list.listed(root)}
@@ -49,11 +49,11 @@ def read(data: bytes, source: object = CONF) -> Ring:
 
 
 def with_moved(data: bytes, moved: Mapping[str, str]) -> bytes:
-    """A corosync.conf that can be `read`, with the nodes' addresses of today. Raises Failure."""
+    """Return a valid corosync.conf with its node addresses replaced according to `moved`. Raises Failure."""
     text = decoded(data)
     root = parse(text)
     sections = dict(zip((node.name for node in node_list.listed(root)), root.below("nodelist.node"), strict=True))
-    for old, new in moved.items():  # by the saved file: two nodes may have changed places
+    for old, new in moved.items():  # Search the original file, since two nodes may have swapped addresses.
         if (holder := node_list.holder_of(root, old)) is None:
             raise Failure(exit_codes.USAGE, f"the saved {CONF.name} has no node with the address {old}")
         text = with_entry(text, sections[holder[0].name], f"ring{holder[1]}_addr", new)
@@ -61,7 +61,7 @@ def with_moved(data: bytes, moved: Mapping[str, str]) -> bytes:
 
 
 def about_addresses(ring: Ring, here: Machine) -> Iterator[Finding]:
-    """Corosync finds itself in the list by its addresses."""
+    """Report the node's configured addresses that this machine lacks. Corosync identifies the local node by them."""
     own = {parsed(each.address) for each in here.interfaces}
     for address in ring.addresses.get(here.name, ()):
         if parsed(address) not in (None, *own):

@@ -1,7 +1,7 @@
-"""Which nodes of a saved cluster still run, as far as a machine can tell that is no node yet.
+"""Detects which nodes of a backed-up cluster are still running, before a restore.
 
-The others take a machine with a node's name and key for a new life of that node, in which nothing runs. If the old one
-still ran, its services would be started a second time.
+The cluster treats a machine with a node's name and key as that node restarted, with no active resources. If the
+original machine were still running, its services would be started a second time.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _CONNECT_S = 3.0
 
 
 def heard(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbeat]:
-    """Listen on the cluster's links for some keepalives, sending nothing: each node's newest. Raises Failure."""
+    """Listen passively for a few keepalive intervals, and return each node's latest heartbeat. Raises Failure."""
     opener, found = DatagramOpener(keys), dict[str, Heartbeat]()
     with ExitStack() as stack:
         try:
@@ -38,7 +38,7 @@ def heard(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbeat]:
         until = time.monotonic() + _BEATS * config.keepalive / 1000
         while (left := until - time.monotonic()) > 0:
             for ready in select.select(list(links), [], [], left)[0]:
-                with suppress(OSError, DatagramRefused, msgspec.MsgspecError):  # another cluster may have the same port
+                with suppress(OSError, DatagramRefused, msgspec.MsgspecError):  # Another cluster may use the same port.
                     opened = opener.open(ready.recv(DATAGRAM_BYTES_MAX), links[ready])
                     if isinstance(packet := msgpack_decoder(Packet)(opened.payload), Heartbeat):
                         found[opened.sender.name] = packet
@@ -46,13 +46,16 @@ def heard(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbeat]:
 
 
 def on_ring(config: HaConfig, others: Mapping[str, Iterable[str]]) -> dict[str, bool]:
-    """Which of the other nodes of a ring run, by their addresses, and whether they are a majority with this one."""
+    """Map each running peer to whether the running peers are a majority of all peers."""
     running = [name for name, addresses in others.items() if answering(config, addresses)]
     return dict.fromkeys(running, 2 * len(running) > len(others))
 
 
 def answering(config: HaConfig, addresses: Iterable[str]) -> list[str]:
-    """Those at which something takes the nodes' streams. Nodes that know other addresses alone are not `heard`."""
+    """Return the addresses that accept connections on the cluster's TCP port.
+
+    This also finds nodes that send no heartbeats to this machine's address.
+    """
     ports = {config.streamport or link.port for link in config.links} or {config.streamport or config.udpport}
     return [address for address in addresses if any(_connects(address, port) for port in ports)]
 

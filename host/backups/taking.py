@@ -1,4 +1,4 @@
-"""Making a backup on one node, of what that node has: no other one is asked."""
+"""Creates a backup from the files of the local node, without contacting other nodes."""
 
 from __future__ import annotations
 
@@ -39,17 +39,17 @@ _ASK_S = 60.0
 
 
 def stored_document(directories: NodeDirectories) -> Document:
-    """The configuration that this node would start with. Raises Failure, CibError, OSError."""
+    """Return the stored CIB with which this node would start. Raises Failure, CibError and OSError."""
     if not (directories.cib / "cib.xml").exists():
         raise Failure(exit_codes.NO_SUCH, f"no cluster has run on this machine: {directories.cib}/cib.xml is missing")
-    # The newest change may be in the journal alone, and opening writes: so it is done to a copy.
+    # The latest change may be only in the journal. Opening the store writes to it, so open a copy.
     with tempfile.TemporaryDirectory(dir=directories.state) as folder:
         copy = shutil.copytree(directories.cib, Path(folder, "cib"))
         return Store.open(copy, validate).document
 
 
 def take(document: Document, directories: NodeDirectories, root: Path = Path("/")) -> Backup:
-    """A backup of this configuration and this node's files. Raises Failure, OSError."""
+    """Return a backup of a CIB and this node's files. Raises Failure and OSError."""
     here = os.uname().nodename
     ha_cf = read_ha_cf(directories.config / HA_CF, here).config
     if ha_cf is None or not (directories.config / AUTHKEYS).exists():
@@ -57,14 +57,15 @@ def take(document: Document, directories: NodeDirectories, root: Path = Path("/"
         raise Failure(exit_codes.CONFIG, text)
     has_sbd = any((root / _UNITS).glob("heartbeat.service.requires/sbd.service"))
     of_ring = _of_ring(root) if ha_cf.engine == "corosync" else []
-    if of_ring and any((root / _UNITS).glob("corosync.service.requires/sbd.service")):  # as Pacemaker's nodes have it
+    # The usual setup under Pacemaker.
+    if of_ring and any((root / _UNITS).glob("corosync.service.requires/sbd.service")):
         has_sbd = bool(sbd.disks_of(sbd.read_settings(_text(root / sbd.SETTINGS.lstrip("/")))))
     config = [path for path in _below(directories.config) if not _is_left_over(path.relative_to(directories.config))]
     called = needs.named_in(_text(root / name.relative_to("/")) for name in needs.callers(document))
     programs = [path for name in (*needs.programs(document), *called) if _is_file(path := root / name.relative_to("/"))]
     beside = [path for name in needs.directories(document) for path in _below(root / name.relative_to("/"))]
     beside = [path for path in beside if PurePosixPath("/", path.relative_to(root)) not in needs.PLACED]
-    # A package may list ha.cf, which is the cluster's all the same.
+    # Save cluster files such as ha.cf even if a package owns them.
     scripts = [
         path for path in config if not belongs_to_one_cluster("config", str(path.relative_to(directories.config)))
     ]
@@ -91,7 +92,7 @@ def take(document: Document, directories: NodeDirectories, root: Path = Path("/"
 
 
 def _of_ring(root: Path) -> list[Path]:
-    """Raises Failure, OSError."""
+    """Return the existing Corosync files to save. Raises Failure and OSError."""
     corosync = ring.read((root / ring.CONF.relative_to("/")).read_bytes())
     named = [root / name.relative_to("/") for name in corosync.files]
     below = [path for name in ring.DIRECTORIES for path in _below(root / name.relative_to("/"))]
@@ -103,7 +104,7 @@ def _text(path: Path) -> str:
 
 
 def lacking(document: Document, backup: Backup) -> Iterator[Finding]:
-    """What the cluster would miss after a restore, as this node has not got it."""
+    """Report the secret parameters that are missing from a backup because this node does not have them."""
     saved = {file.name for file in backup.files if file.place == "state"}
     for resource in resources(document):
         for name, value in resource.parameters.items():
@@ -113,9 +114,9 @@ def lacking(document: Document, backup: Backup) -> Iterator[Finding]:
 
 
 def write(backup: Backup, path: Path, *, replaces_any: bool = False) -> None:
-    """Let a file hold it that only its maker can read. Raises Failure, OSError.
+    """Write a backup to a file that only its owner can read.
 
-    An earlier backup is replaced; another file only with `replaces_any`.
+    An existing backup is overwritten, but any other file only if `replaces_any` is set. Raises Failure and OSError.
     """
     data = to_bytes(backup)
     if os.path.lexists(path):
@@ -126,14 +127,14 @@ def write(backup: Backup, path: Path, *, replaces_any: bool = False) -> None:
                 read(path)
             except Failure:
                 raise Failure(exit_codes.EXISTS, f"{path} exists and is no backup: -F replaces it") from None
-        # The new file takes owner and mode from the old one.
+        # The new file inherits the owner and mode of the old one.
         os.chown(path, os.geteuid(), os.getegid(), follow_symlinks=False)
         path.chmod(0o600)
     write_whole(path, data, 0o600)
 
 
 def read(path: Path) -> Backup:
-    """What `write` wrote. Raises Failure."""
+    """Read and verify a backup file. Raises Failure."""
     try:
         with path.open("rb") as file:
             return from_bytes(file.read(BYTES_MAX), str(path))
@@ -146,7 +147,7 @@ def _below(directory: Path) -> list[Path]:
 
 
 def _is_file(path: Path) -> bool:
-    """A link among units is another name of one, or masks it: its content is nothing to be saved."""
+    """Return whether a path is a file to save. Symbolic links that alias or mask systemd units are excluded."""
     return path.is_file() and not (path.is_symlink() and path.parent.match("systemd/system"))
 
 
@@ -160,14 +161,14 @@ def _saved(place: Place, top: Path, paths: Iterable[Path]) -> Iterator[SavedFile
         if about.st_size > BYTES_MAX:
             raise Failure(exit_codes.ERROR, f"{path} is too large for a backup: expected {BYTES_MAX >> 20} MiB at most")
         owner: tuple[str, ...] = ()
-        with suppress(KeyError):  # a number without a name means nothing on another machine
+        with suppress(KeyError):  # A numeric ID without a name is meaningless on another machine.
             owner = path.owner(), path.group()
         yield SavedFile(place, str(path.relative_to(top)), path.read_bytes(), about.st_mode & 0o777, *owner)
 
 
 def _packages(paths: list[Path]) -> dict[Path, str]:
-    """Those that a package has brought, with its name. Source: dpkg-query(1), rpm(8)."""
-    # Where /lib is a link to /usr/lib, a package knows its file by one of the two names.
+    """Map each path that a package owns to the package name. Sources: dpkg-query(1), rpm(8)."""
+    # If /lib is a link to /usr/lib, a package may list its file under either path.
     names = {str(path.parent.resolve() / path.name): path for path in paths} | {str(path): path for path in paths}
     if names and shutil.which("dpkg-query"):
         lines = (line.partition(": ") for line in _answer(["dpkg-query", "--search", "--", *names]))
@@ -180,7 +181,7 @@ def _packages(paths: list[Path]) -> dict[Path, str]:
 
 
 def _answer(command: list[str]) -> list[str]:
-    """Its exit code says only that some file is of no package."""
+    """Return the output lines of a package query. Ignore its exit status, which is non-zero for any unowned file."""
     try:
         done = subprocess.run(["env", "LC_ALL=C", *command], capture_output=True, timeout=_ASK_S, check=False)
     except subprocess.TimeoutExpired:
@@ -189,7 +190,7 @@ def _answer(command: list[str]) -> list[str]:
 
 
 def _interfaces(directories: NodeDirectories, node: str) -> tuple[Interface, ...]:
-    """Of IPv6 those by which the node is on a link, and no IPv4 address of a device whose links are all so."""
+    """Return the interface addresses to save: the IPv6 link addresses, and IPv4 addresses except on IPv6-only links."""
     config = read_ha_cf(directories.config / HA_CF, node).config
     links = () if config is None else config.links
     ipv6 = {}

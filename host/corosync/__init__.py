@@ -1,8 +1,9 @@
-"""Corosync as a cluster's engine, for the commands that set it up and change it.
+"""Configures and controls Corosync for clusters that use it as their stack.
 
-- `node_list`: corosync.conf of a cluster that begins, and with a node more, less or elsewhere
-- `here`: its files and programs on this machine
-- `processes`: its start and stop
-- `rollout`: one change of its files on all members, while everything goes on
-- `quorum_device`: a third machine's vote
+- `node_list`: creates corosync.conf and edits its node list
+- `here`: accesses the local Corosync files and tools
+- `processes`: starts and stops the daemons
+- `change_risks`: checks whether a change is safe
+- `rollout`: applies a change to all members without downtime
+- `quorum_device`: sets up a quorum device
 """

@@ -1,4 +1,4 @@
-"""Corosync's files and programs on this machine."""
+"""Reads and writes the local corosync.conf, and runs Corosync's tools."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _TOOL_S = 120.0
 
 
 def is_engine() -> bool:
-    """Whether this machine is a node on Corosync: by ha.cf, and where that has errors by what it last ran on."""
+    """Return whether this node uses Corosync. If ha.cf has errors, use the stack on which the node last ran."""
     directories = NodeDirectories.from_environment()
     path = directories.config / "ha.cf"
     if (config := read_ha_cf(path, os.uname().nodename).config) is not None:
@@ -35,17 +35,17 @@ def is_engine() -> bool:
 
 
 def is_installed() -> bool:
-    """Whether it could."""
+    """Return whether Corosync is installed."""
     return ring_files.PROGRAM.exists()
 
 
 def conf_path() -> Path:
-    """Where corosync.conf is."""
+    """Return the path of corosync.conf."""
     return other_corosync_conf() or ring_files.CONF
 
 
 def read_text() -> str:
-    """corosync.conf. Raises Failure."""
+    """Return the text of corosync.conf. Raises Failure."""
     try:
         return ring_files.read_conf(conf_path())
     except OSError as error:
@@ -53,13 +53,13 @@ def read_text() -> str:
 
 
 def read_root() -> Section:
-    """What it says. Raises Failure."""
+    """Parse corosync.conf and return its root section. Raises Failure."""
     with about_conf():
         return parse(read_text())
 
 
 def write_text(text: str) -> None:
-    """Replace it at once. Raises Failure."""
+    """Replace corosync.conf atomically. Raises Failure."""
     try:
         replace_file(conf_path(), encoded(text))
     except OSError as error:
@@ -68,7 +68,7 @@ def write_text(text: str) -> None:
 
 @contextmanager
 def about_conf() -> Iterator[None]:
-    """What is wrong with the file or with a change of it is raised as Failure."""
+    """Convert a BadConf error into a Failure that names corosync.conf."""
     try:
         yield
     except BadConf as error:
@@ -76,7 +76,7 @@ def about_conf() -> Iterator[None]:
 
 
 def real_program(name: str) -> Path | None:
-    """One of Corosync's own, also where its name stands for a tool of ours."""
+    """Return the path of a genuine Corosync program, even if Pacekeeper has installed a replacement under its name."""
     for path in (place / each for place in _PLACES for each in (f"{name}.distrib", name)):
         if path.is_file() and not (path.is_symlink() and path.readlink().parent not in (Path(), *_PLACES)):
             return path
@@ -84,7 +84,7 @@ def real_program(name: str) -> Path | None:
 
 
 def run_tool(name: str, arguments: Sequence[str]) -> subprocess.CompletedProcess[str]:
-    """Run one of them. Raises Failure where it can't be run."""
+    """Run a Corosync tool. Raises Failure if it is missing, cannot be executed or times out."""
     program = real_program(name)
     if program is None:
         package = "corosync-qdevice" if "qdevice" in name else "corosync"
@@ -97,7 +97,7 @@ def run_tool(name: str, arguments: Sequence[str]) -> subprocess.CompletedProcess
 
 
 def reload() -> None:
-    """Have all nodes of the ring read their files again. Raises Failure."""
+    """Make Corosync reload its configuration on all nodes. Raises Failure."""
     done = run_tool("corosync-cfgtool", ["-R"])
     if done.returncode:
         said = tuple(f"  {line}" for line in (done.stdout + done.stderr).splitlines() if "Reloading" not in line)

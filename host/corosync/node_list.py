@@ -1,6 +1,6 @@
-"""corosync.conf of a cluster that begins, and with a node more, less or elsewhere. Pure; all raise BadConf.
+"""Creates corosync.conf and edits its node list, without I/O.
 
-Source: corosync.conf(5), votequorum(5).
+The functions raise BadConf for invalid input. Sources: corosync.conf(5), votequorum(5).
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.timeouts import TOKEN_MS_DEFAULT, with_scaled_consensus
 
 PORT_DEFAULT = 5405
-"""Of link 0; each further link has the next one."""
+"""The default UDP port of link 0. Each further link uses the next port."""
 KEY_BYTES = 256
 _ID_MAX = 65535
-"""With knet."""
+"""The highest node ID that knet supports."""
 _NEW = """\
 # Written by '{writer}'. It is the same on all nodes: 'crm help corosync' says how it is changed.
 totem {{
@@ -59,24 +59,28 @@ nodelist {{
 
 
 def port_of(root: Section, link: int) -> int:
-    """The UDP port of a link."""
+    """Return the UDP port of a link."""
     named = [each for each in root.below("totem.interface") if number(each, "linknumber", 0) == link]
     return number(named[-1], "mcastport", PORT_DEFAULT + link) if named else PORT_DEFAULT + link
 
 
 def new_conf(cluster: str, node: str, addresses: Sequence[str], writer: str = "crm cluster init") -> str:
-    """The file of the first node; others are added to it as they join."""
+    """Return the corosync.conf of a new cluster with one node."""
     text = with_value(_NEW.format(writer=writer, token=TOKEN_MS_DEFAULT), "totem.cluster_name", ring_name(cluster))
     return with_node(text, node, dict(enumerate(addresses)))
 
 
 def ring_name(cluster: str) -> str:
-    """What a cluster is called in the file: mkfs.gfs2 and the quorum device take no blanks, the first no more."""
+    """Convert a cluster name to one that GFS2 and the quorum device accept: no spaces and at most 32 characters."""
     return re.sub(r"[^\w-]", "_", cluster, flags=re.ASCII)[:32]
 
 
 def with_node(text: str, name: str, addresses: Mapping[int, str], wanted_id: int = 0) -> str:
-    """One more node, with the wanted id or one above all others; no name: it is called by its address."""
+    """Return corosync.conf with a node added.
+
+    The node gets `wanted_id` if that is free, otherwise the next ID. A node without a name is identified by its
+    address.
+    """
     root = parse(text)
     nodes = listed(root)
     if any(node.name == name for node in nodes):
@@ -88,7 +92,7 @@ def with_node(text: str, name: str, addresses: Mapping[int, str], wanted_id: int
         raise BadConf(f"the nodes have {len(nodes[0].addresses)} links, and a new one needs an address on each")
     ids = {0, *(node.id for node in nodes)}
     identity = max(ids) + 1 if wanted_id in ids else wanted_id
-    if identity > _ID_MAX:  # made of addresses, as earlier versions of Corosync did
+    if identity > _ID_MAX:  # Older Corosync versions derived the IDs from addresses.
         identity = min(set(range(1, len(nodes) + 2)) - ids)
     values = ({"name": name} if name else {}) | {"nodeid": str(identity)}
     values |= {f"ring{link}_addr": address for link, address in sorted(addresses.items())}
@@ -98,7 +102,7 @@ def with_node(text: str, name: str, addresses: Mapping[int, str], wanted_id: int
 
 
 def without_node(text: str, name: str) -> str:
-    """The same text where there is no such node."""
+    """Return corosync.conf without a node, or unchanged if the node is not listed."""
     root = parse(text)
     for node, section in zip(listed(root), root.below("nodelist.node"), strict=True):
         if node.name == name:
@@ -107,13 +111,13 @@ def without_node(text: str, name: str) -> str:
 
 
 def hiding_node(text: str, name: str) -> str:
-    """Without a node's entry and otherwise the same, for the moment before it is listed with other addresses."""
+    """Remove a node's entry without adjusting the votes, as a temporary step in changing its addresses."""
     root = parse(text)
     return without_section(text, root.below("nodelist.node")[[node.name for node in listed(root)].index(name)])
 
 
 def _counted(before: str, text: str, more: int) -> str:
-    """Let what depends on the number of nodes follow it."""
+    """Update expected_votes, consensus and two_node after the total votes have changed by `more`."""
     root = parse(text)
     if expected := number(root, "quorum.expected_votes", 0):
         text = with_value(text, "quorum.expected_votes", str(max(1, expected + more)))
@@ -121,23 +125,26 @@ def _counted(before: str, text: str, more: int) -> str:
 
 
 def with_two_node(text: str) -> str:
-    """`two_node` where there are two, and nothing else decides between them."""
+    """Enable `two_node` if there are exactly two single-vote nodes and no tie breaker or device.
+
+    Otherwise disable it.
+    """
     root = parse(text)
     quorum = read_quorum(root)
     if [node.votes for node in quorum.nodes] == [1, 1] and not (quorum.device or quorum.tie_breaker):
         return with_value(text, "quorum.two_node", "1")
-    # Corosync keeps a value that is merely left out when it reads the file again.
+    # On a reload, Corosync keeps the old value of an option that was merely removed.
     return with_value(text, "quorum.two_node", "0") if root.all("quorum.two_node") else text
 
 
 def holder_of(root: Section, address: str) -> tuple[ListedNode, int] | None:
-    """The node that has an address, and on which link."""
+    """Return the node and link number that use an address, or None."""
     found = ((node, link) for node in listed(root) for link, own in node.addresses.items() if is_same(own, address))
     return next(found, None)
 
 
 def with_address(text: str, name: str, link: int, address: str) -> str:
-    """A node is elsewhere on a link."""
+    """Return corosync.conf with a node's address on one link changed."""
     root = parse(text)
     if (holder := holder_of(root, address)) is not None and (holder[0].name, holder[1]) != (name, link):
         raise BadConf(f"{address} is the address of {holder[0].name}")
@@ -146,7 +153,7 @@ def with_address(text: str, name: str, link: int, address: str) -> str:
 
 
 def without_link(text: str, link: int) -> str:
-    """No node has it."""
+    """Return corosync.conf with a link removed from all nodes."""
     text = without_value(text, f"nodelist.node.ring{link}_addr")
     for section in reversed(parse(text).below("totem.interface")):
         if number(section, "linknumber", 0) == link:
@@ -155,28 +162,28 @@ def without_link(text: str, link: int) -> str:
 
 
 def newer(text: str) -> str:
-    """With the next version, where the file counts them: a node that missed a change of the list must not join."""
+    """Increment config_version if it is set, so that a node with an outdated node list cannot join."""
     version = number(parse(text), "totem.config_version", 0)
     return with_value(text, "totem.config_version", str(version + 1)) if version else text
 
 
 def votes_needed(root: Section) -> int:
-    """For quorum, by the file alone."""
+    """Return the number of votes required for quorum according to corosync.conf."""
     return read_quorum(root).votes_needed
 
 
 def is_address(word: str) -> bool:
-    """Whether it is no name."""
+    """Return whether a string is an IP address rather than a host name."""
     return parsed(word) is not None
 
 
 def is_same(one: str, other: str) -> bool:
-    """Whether two words are one address or name."""
+    """Return whether two strings are the same IP address or the same host name."""
     return (parsed(one) or one) == (parsed(other) or other)
 
 
 def encrypting(text: str) -> str:
-    """With encryption, which only knet has."""
+    """Return corosync.conf with encryption enabled. This requires the knet transport."""
     text = with_value(text, "totem.crypto_cipher", "aes256")
     return (
         text

@@ -1,4 +1,4 @@
-"""Corosync, and the daemon of its quorum device, started and stopped on this machine."""
+"""Starts and stops Corosync and corosync-qdevice on this machine."""
 
 from __future__ import annotations
 
@@ -21,25 +21,22 @@ _WANTED = Path("/etc/systemd/system", f"{service.UNIT}.wants", _DEVICE_UNIT)
 
 
 def stop() -> None:
-    """Both, once the node has stopped. Raises Failure."""
+    """Stop Corosync and corosync-qdevice. Call this only after Pacekeeper has stopped. Raises Failure."""
     try:
         if here.is_installed() and service.is_running():
-            service.stop()  # the other one ends with it
+            service.stop()  # corosync-qdevice exits with Corosync.
     except CorosyncError as error:
         raise Failure(exit_codes.ERROR, str(error)) from None
 
 
 def retire() -> None:
-    """Neither starts with this machine, whose files are those of a cluster that it has left."""
+    """Disable the Corosync units after this machine has left its cluster."""
     for unit in filter(by_systemd.has_unit, (service.UNIT, _DEVICE_UNIT)):
         by_systemd.order("disable", unit)
 
 
 def follow_device() -> None:
-    """Let the device's daemon run where corosync.conf has a device, and with every start of Corosync; else not.
-
-    Raises Failure.
-    """
+    """Start and enable corosync-qdevice if corosync.conf has a quorum device, else stop it. Raises Failure."""
     is_wanted = bool(here.read_root().below("quorum.device"))
     if not by_systemd.has_unit(_DEVICE_UNIT):
         _follow_by_hand(is_wanted=is_wanted)

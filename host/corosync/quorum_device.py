@@ -1,6 +1,6 @@
-"""A quorum device: corosync-qnetd on a third machine, which gives its vote to one side of a split.
+"""Sets up a quorum device: corosync-qnetd on a third machine, which votes for one side of a network partition.
 
-Source: corosync-qdevice(8), corosync-qdevice-net-certutil(8), corosync-qnetd-certutil(8).
+Sources: corosync-qdevice(8), corosync-qdevice-net-certutil(8), corosync-qnetd-certutil(8).
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ from manage.actions.other_nodes import is_here, put_file, run_on, why
 from manage.ground.failure import Failure
 
 DATABASE = DIRECTORY / "qdevice/net/nssdb"
-"""The cluster's certificate; one for all nodes."""
+"""The NSS database with the cluster's client certificate, which all nodes share."""
 PORT_DEFAULT = 5403
 _IMPORTED = "qdevice-net-node.p12"
-"""Is among its files once the signed certificate is."""
+"""A file that exists once the signed certificate has been imported."""
 _CERTUTIL = "corosync-qdevice-net-certutil"
 _THERE = "/etc/corosync/qnetd/nssdb"
 _AUTHORITY = f"""\
@@ -44,7 +44,7 @@ _STEP_S, _CONNECT_S = 120.0, 5.0
 
 
 class Device(Struct, frozen=True):
-    """What corosync.conf says of it."""
+    """The settings of a quorum device in corosync.conf."""
 
     host: str
     port: int = PORT_DEFAULT
@@ -54,7 +54,7 @@ class Device(Struct, frozen=True):
 
 
 def with_device(text: str, device: Device) -> str:
-    """corosync.conf with it, and without what else would decide between two halves. Raises BadConf."""
+    """Return corosync.conf with the quorum device configured and `two_node` disabled. Raises BadConf."""
     values = {"model": "net"} | ({"votes": "1"} if device.algorithm == "ffsplit" else {})
     values |= {"net.host": device.host, "net.port": str(device.port), "net.algorithm": device.algorithm}
     values |= {"net.tie_breaker": device.tie_breaker, "net.tls": device.tls}
@@ -65,7 +65,7 @@ def with_device(text: str, device: Device) -> str:
 
 
 def without_device(text: str) -> str:
-    """corosync.conf without it. Raises BadConf."""
+    """Return corosync.conf without a quorum device. Raises BadConf."""
     return node_list.with_two_node(_without_sections(text))
 
 
@@ -76,7 +76,7 @@ def _without_sections(text: str) -> str:
 
 
 def why_unreachable(device: Device) -> str:
-    """Empty where its port can be reached from here."""
+    """Connect to the quorum device's port. Return the error message, or an empty string on success."""
     try:
         socket.create_connection((device.host, device.port), _CONNECT_S).close()
     except (OSError, UnicodeError) as error:
@@ -85,14 +85,14 @@ def why_unreachable(device: Device) -> str:
 
 
 def has_certificate() -> bool:
-    """Whether this node has one that was signed."""
+    """Return whether this node has a signed client certificate for the quorum device."""
     return (DATABASE / _IMPORTED).exists()
 
 
 def fetch_certificate(host: str, cluster: str) -> None:
-    """Have the third machine, which root reaches by ssh, sign one for this cluster. Raises Failure."""
+    """Obtain a signed client certificate from the qnetd host, using ssh as root. Raises Failure."""
     authority = _there(host, _AUTHORITY)
-    shutil.rmtree(DATABASE, ignore_errors=True)  # of an attempt that was broken off
+    shutil.rmtree(DATABASE, ignore_errors=True)  # Clean up after an interrupted attempt.
     with tempfile.TemporaryDirectory() as directory:
         given = Path(directory, "given.crt")
         given.write_text(authority, encoding="ascii")
@@ -104,7 +104,7 @@ def fetch_certificate(host: str, cluster: str) -> None:
 
 
 def share_certificate(members: Sequence[str]) -> None:
-    """Give the other members this node's. Raises Failure."""
+    """Copy this node's certificate database to the other members. Raises Failure."""
     others = [node for node in members if not is_here(node)]
     for path in sorted(DATABASE.iterdir()):
         for ran in put_file(others, str(path), path.read_bytes(), 0o600, _STEP_S):

@@ -1,7 +1,7 @@
-"""One change of corosync.conf or of Corosync's key on all members, while everything goes on.
+"""Changes corosync.conf or Corosync's key on all members without downtime.
 
-All are asked first whether they have the file that is to be changed, and whether their Corosync takes the new one. Only
-when all have written it is the ring told to read it. Wherever that ends, the command can be entered again.
+Each member first confirms that it has the expected file and that its Corosync accepts the new one. Corosync is reloaded
+only after all members have written the file. An interrupted command can safely be repeated.
 """
 
 from __future__ import annotations
@@ -42,16 +42,16 @@ def refuse(risks: Sequence[Risk], *, can_force: bool) -> None:
 
 
 def rings_of(answer: FilesChanged) -> dict[str, RingNow]:
-    """What the members have told on a trial."""
+    """Return each member's Corosync state from the response to a dry run."""
     told = {each.node: each.taken.now for each in answer.members}
     return {node: now.ring for node, now in told.items() if now is not None and now.ring is not None}
 
 
 class Rollout:
-    """From this node's file, and the members as they are when it is made. Methods raise Failure."""
+    """One cluster-wide change, based on the local corosync.conf and the current members. Its methods raise Failure."""
 
     def __init__(self, client: Client, *, force: bool = False) -> None:
-        """`force` accepts a short token timeout and the loss of watchdog fencing."""
+        """Query the members. With `force`, accept a short token timeout and the loss of watchdog fencing."""
         self._client, self._force = client, force
         self._seen = self._order(None, trial=True)
         self.rings = rings_of(self._seen)
@@ -60,13 +60,13 @@ class Rollout:
 
     @property
     def off(self) -> list[str]:
-        """The listed nodes that get nothing of it."""
+        """The configured nodes that are offline and will not receive the change."""
         with here.about_conf():
             return [node.name for node in node_list.listed(self.root) if node.name not in self.rings]
 
     @property
     def unlike(self) -> list[str]:
-        """The members whose file says something else."""
+        """The members whose corosync.conf differs from the local one."""
         return [node for node, ring in self.rings.items() if ring.conf != mark_of(self.root)]
 
     @property
@@ -86,7 +86,7 @@ class Rollout:
             return list(reload_risks(root, cluster))
 
     def change(self, edit: Callable[[str], str], *, trial: bool = False) -> None:
-        """Have all go on with what `edit` makes of the file."""
+        """Apply `edit` to corosync.conf, distribute the result and reload Corosync."""
         with here.about_conf():
             text = edit(self.text)
         self._refuse_risks(text)
@@ -97,10 +97,10 @@ class Rollout:
                 self._reload()
 
     def move(self, name: str, addresses: Mapping[int, str], *, trial: bool = False) -> None:
-        """A node has other addresses on these links.
+        """Change a node's addresses on the given links.
 
-        Corosync changes none while it runs. So for a moment the list is without the node, if that is off; or without
-        the link, if another one is left.
+        A running Corosync cannot change an address, so the node is briefly removed from the list if it is offline.
+        Otherwise the links are briefly removed, provided that another link works.
         """
         with here.about_conf():
             before = text = self.text
@@ -134,7 +134,7 @@ class Rollout:
                 raise Failure(exit_codes.UNAVAILABLE, text, (f"  then this line on {name}, and on a member if any",))
 
     def remove(self, name: str, *, trial: bool = False) -> None:
-        """Take a node out of the list. It counts as soon as that node's Corosync has stopped."""
+        """Remove a node from the node list. The change takes effect when Corosync has stopped on that node."""
         with here.about_conf():
             gone = next((node for node in node_list.listed(self.root) if node.name == name), None)
             if gone is None:
@@ -148,11 +148,12 @@ class Rollout:
         self._put(text, leaving=gone.id, trial=trial)
 
     def rotate_key(self) -> None:
-        """A new one, with which Corosync encrypts from then on.
+        """Give all members a new Corosync key, and enable encryption if the transport supports it.
 
-        Each node uses it as soon as it has read it, and drops the old one a round of the token later. One that reads it
-        a moment after the others loses a message, and can't use it before it has that. So for this while it asks for
-        what it has missed at once: after the usual five rounds nobody would understand it any more.
+        Each node uses the key as soon as it has loaded it, and drops the old key one token rotation later. A node that
+        loads it slightly late misses a message and cannot switch until that message is retransmitted. miss_count_const
+        is therefore set to 1 during the change. After the default five rotations, no peer could decrypt the node's
+        request.
         """
         if self.root.all("totem.key"):
             text = "Corosync's key stands in corosync.conf itself: take totem.key out, and put it into a file of"
@@ -182,7 +183,10 @@ class Rollout:
             raise Failure(exit_codes.UNSAFE, text, ("  'crm cluster restart --all' puts it in force",))
 
     def _refuse_strangers(self, but: str = "") -> None:
-        """Their Corosync would read its old files at the same order, and fall out of the ring."""
+        """Raise Failure if a node runs Corosync without Pacekeeper.
+
+        It would reload its old files and leave the ring.
+        """
         known = {*self.rings, but}
         if alone := sorted({name for ring in self.rings.values() for name in ring.ring if name not in known}):
             text = f"on {', '.join(alone)} Corosync runs without Pacekeeper, and would keep its old files"
@@ -204,7 +208,7 @@ class Rollout:
         return Failure(exit_codes.QUORUM, f"{text}: {way}")
 
     def _put(self, text: str, *, boxes: tuple[KeyBox, ...] = (), leaving: int = 0, trial: bool = False) -> None:
-        if not (boxes or self.unlike):  # a member with another file says so itself
+        if not (boxes or self.unlike):  # A member with a different file reports that itself.
             self.refuse_other_encryption()
         answer = self._order(PutRingFiles(encoded(text), mark_of(self.root), boxes, leaving), trial=trial)
         if answer.problems:
@@ -214,7 +218,7 @@ class Rollout:
             self.text, self.root = text, self._parsed(text)
 
     def wait_until_in_force(self) -> None:
-        """After `remove`, once that node has stopped."""
+        """Wait until all members use the new node list. Call this after `remove`, once the removed node has stopped."""
         self._wait(self.rings)
 
     def _reload(self) -> None:
@@ -223,7 +227,10 @@ class Rollout:
         self._wait(before)
 
     def _wait(self, before: Mapping[str, RingNow]) -> None:
-        """`before`: what was not in force then may wait for a restart, as the name of the cluster does."""
+        """Wait until all members use the new settings.
+
+        Ignore those already pending `before`, which may need a restart.
+        """
         waited = {path for ring in before.values() for path in ring.not_in_force} - {"nodelist"}
         until = time.monotonic() + _IN_FORCE_S
         while True:

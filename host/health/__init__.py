@@ -1,1 +1,1 @@
-"""Whether a cluster is well, with what only its machines can tell: links, disks, units, clocks."""
+"""The cluster health check, including the checks of each node's links, disks, systemd units and clock."""

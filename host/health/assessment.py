@@ -39,7 +39,7 @@ def all_findings(
 
 
 def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]:
-    """Report configurations that this node recently set aside, because somebody's change may have been lost."""
+    """Report recently discarded conflicting configurations, because a user's change may have been lost."""
     summary = "a configuration is kept aside on this node and does not count"
     advice = advise("List the discarded configurations", "crm cib divergences")
     for each in kept:

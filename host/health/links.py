@@ -1,4 +1,4 @@
-"""Links and votes of a node, as Corosync's tools and those who read them count them."""
+"""Presents a node's links and votes in the form that Corosync's tools report them."""
 
 from __future__ import annotations
 
@@ -9,26 +9,26 @@ from host.joining.machine import interfaces
 
 
 class Ring(Struct, frozen=True):
-    """The links of one device."""
+    """The combined state of the links on one network interface."""
 
     address: str
     silent: list[str]
-    """The other members that are not heard there."""
+    """The other members from which no heartbeats arrive on this interface."""
     addresses: dict[str, str]
-    """Of this node, and of those that were ever heard there."""
+    """The addresses of this node and of every peer that has been seen on this interface."""
 
 
 def rings(status: Status) -> list[Ring]:
-    """Of this machine, in the order of ha.cf."""
+    """Return the link state of each local interface, in the order of ha.cf."""
     others = [name for name in (status.view.names if status.view else ()) if name != status.node]
     heard: dict[str, set[str]] = {}
     known: dict[str, dict[str, str]] = {}
     for link in status.links:
         kind, device, *_ = link.name.split()
-        if not kind.startswith("ping"):  # in the place of the device, a link of Corosync has its address
+        if not kind.startswith("ping"):  # The name of a Corosync link has an address instead of an interface.
             heard.setdefault(device, set()).update(link.peers_heard)
             known[device] = {name: address for name, address in link.addresses if address} | known.get(device, {})
-    addresses = {each.device: each.address for each in reversed(list(interfaces()))}  # the first of each
+    addresses = {each.device: each.address for each in reversed(list(interfaces()))}  # the first address wins
     return [
         Ring(addresses.get(device, device), [name for name in others if name not in peers], known[device])
         for device, peers in heard.items()
@@ -36,5 +36,5 @@ def rings(status: Status) -> list[Ring]:
 
 
 def votes_needed(quorum: Quorum) -> int:
-    """For quorum."""
+    """Return the number of votes required for quorum."""
     return 1 if quorum.basis == "two_node" else quorum.expected // 2 + 1

@@ -1,4 +1,4 @@
-"""The health checks that query the nodes: machines, fencing, replication and the surroundings of services."""
+"""The health checks that query the nodes: machines, fencing, replication and conflicts with other software."""
 
 from __future__ import annotations
 
