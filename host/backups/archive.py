@@ -36,7 +36,7 @@ BYTES_MAX = 256 * 1024 * 1024
 """The maximum uncompressed size of a backup."""
 FILES_MAX = 10_000
 _CONTENTS, _CIB = "backup.json", "cib.xml"
-_EXPECTED = "expected a file that 'crm cluster backup' wrote"
+_EXPECTED = "expected a file created by 'crm cluster backup'"
 Place = Literal["config", "state", "machine"]
 
 
@@ -108,8 +108,10 @@ def to_bytes(backup: Backup) -> bytes:
             tar.addfile(member, io.BytesIO(content))
     if plain.tell() > BYTES_MAX or len(members) > FILES_MAX:
         largest = max(members, key=lambda name: len(members[name]))
-        text = f"{len(members)} files with {plain.tell() >> 20} MiB are too much for a backup, the largest is {largest}"
-        raise Failure(exit_codes.ERROR, f"{text}: expected at most {FILES_MAX} with {BYTES_MAX >> 20} MiB")
+        text = (
+            f"the backup is too large ({len(members)} files, {plain.tell() >> 20} MiB; the largest file is {largest})"
+        )
+        raise Failure(exit_codes.ERROR, f"{text}: the limits are {FILES_MAX} files and {BYTES_MAX >> 20} MiB")
     return gzip.compress(plain.getvalue(), compresslevel=6, mtime=0)
 
 
@@ -117,23 +119,23 @@ def from_bytes(data: bytes, source: str) -> Backup:
     """Decode a backup and verify its digests. Raises Failure if it is invalid or damaged."""
     members = _members(data, source)
     if _CONTENTS not in members:
-        raise _refused(source, f"is no backup of a cluster: it has no {_CONTENTS}")
+        raise _refused(source, f"is not a cluster backup ({_CONTENTS} is missing)")
     try:
         found = from_json(members[_CONTENTS], _Format).pacekeeper_backup
         if found != FORMAT:
-            text = f"{source} is a backup of format {found}, and version {VERSION} reads format {FORMAT}"
-            raise Failure(exit_codes.DATA_ERROR, f"{text}: install the version that made it")
+            text = f"{source} has backup format {found}, but version {VERSION} supports only format {FORMAT}"
+            raise Failure(exit_codes.DATA_ERROR, f"{text}. Install the version that created the backup")
         contents = from_json(members.pop(_CONTENTS), _Contents)
         for interface in contents.origin.interfaces:
             _ = interface.network
     except (msgspec.MsgspecError, ValueError) as error:
-        raise _refused(source, f"is no backup of a cluster: {_CONTENTS}: {error}") from None
+        raise _refused(source, f"is not a cluster backup ({_CONTENTS}: {error})") from None
 
     def take(name: str, digest: str) -> bytes:
         if name not in members:
             raise _refused(source, f"is damaged: {name!r} is missing")
         if _digest(members[name]) != digest:
-            raise _refused(source, f"is damaged: {name!r} is not what was saved")
+            raise _refused(source, f"is damaged: the checksum of {name!r} does not match")
         return members.pop(name)
 
     cib = take(_CIB, contents.cib_sha256)
@@ -142,7 +144,7 @@ def from_bytes(data: bytes, source: str) -> Backup:
         for e in contents.files
     )
     if members:
-        raise _refused(source, f"is damaged: {next(iter(members))!r} was not saved with it")
+        raise _refused(source, f"is damaged: it contains the unlisted file {next(iter(members))!r}")
     return Backup(contents.origin, cib, files)
 
 
@@ -151,19 +153,27 @@ def _members(data: bytes, source: str) -> dict[str, bytes]:
     try:
         plain = gzip.GzipFile(fileobj=io.BytesIO(data)).read(BYTES_MAX + 1)
         if len(plain) > BYTES_MAX:
-            raise _refused(source, f"holds more than {BYTES_MAX >> 20} MiB")
+            raise _refused(source, f"is larger than {BYTES_MAX >> 20} MiB when uncompressed")
         with tarfile.open(fileobj=io.BytesIO(plain), mode="r:") as tar:
             for member in tar:
                 path = PurePosixPath(member.name)
                 if member.isdir():
                     continue
                 if not member.isreg() or member.issparse() or path.is_absolute() or ".." in path.parts:
-                    raise _refused(source, f"is no backup of a cluster: {member.name!r} is no plain file inside it")
+                    raise _refused(
+                        source,
+                        f"is not a cluster backup ({member.name!r} is not a regular file with a path inside "
+                        "the archive)",
+                    )
                 if str(path) in found or "\0" in member.name or len(found) == FILES_MAX:
-                    raise _refused(source, f"is no backup of a cluster: {member.name!r} is a file too many")
+                    raise _refused(
+                        source,
+                        f"is not a cluster backup ({member.name!r} is a duplicate, has an invalid name or "
+                        "exceeds the file limit)",
+                    )
                 found[str(path)] = plain[member.offset_data : member.offset_data + member.size]
     except (OSError, EOFError, ValueError, zlib.error, tarfile.TarError) as error:
-        raise _refused(source, f"is no backup of a cluster, or is damaged ({error})") from None
+        raise _refused(source, f"is not a cluster backup, or is damaged ({error})") from None
     return found
 
 

@@ -64,8 +64,8 @@ def fitted(backup: Backup, here: Machine, moved: Mapping[str, str], source: str)
     _refuse_strays(backup, document, corosync, source)
     nodes = voters(document) or saved.nodes
     if here.name not in nodes:
-        text = f"{source} is of a cluster with the nodes {', '.join(nodes)}, and this machine is called {here.name}"
-        raise Failure(exit_codes.CONFIG, f"{text}: give it one of these names (hostnamectl set-hostname NAME)")
+        text = f"the host name {here.name} does not match any node in {source} ({', '.join(nodes)})"
+        raise Failure(exit_codes.CONFIG, f"{text}. Run 'hostnamectl set-hostname NAME' with one of these names")
     keys = parse_authkeys(texts.get(AUTHKEYS, b""), Path(f"{source}: {AUTHKEYS}"))
     if keys.keys is None:
         raise _unusable(keys.problems, source)
@@ -90,7 +90,7 @@ def _document(cib: bytes, source: str) -> Document:
     except CibError as error:
         raise Failure(error.rc, error.text, error.details) from None
     if errors := file_errors(document, cib, validate, source):
-        text = f"{source} is no configuration that this version can use"
+        text = f"{source} is not a valid configuration for this version"
         raise Failure(exit_codes.CONFIG, text, tuple(f"  {report.sentence()}" for report in errors))
     return document
 
@@ -116,8 +116,8 @@ def _refuse_strays(backup: Backup, document: Document, corosync: Ring | None, so
         path = PurePosixPath("/", file.name)
         is_needed = path in files or any(directory in path.parents for directory in directories)
         if not {"config": True, "state": file.name.startswith("secrets/"), "machine": is_needed}[file.place]:
-            text = f"{source} has the file {file.place}/{file.name}, which is nothing that its configuration needs"
-            raise Failure(exit_codes.DATA_ERROR, f"{text}: expected a file that 'crm cluster backup' wrote")
+            text = f"{source} contains {file.place}/{file.name}, which the saved configuration does not need"
+            raise Failure(exit_codes.DATA_ERROR, f"{text}: expected a file created by 'crm cluster backup'")
 
 
 def _config(ha_cf: bytes, node: str, source: str) -> HaConfig:
@@ -129,7 +129,7 @@ def _config(ha_cf: bytes, node: str, source: str) -> HaConfig:
 
 def _unusable(problems: Sequence[Problem], source: str) -> Failure:
     lines = tuple(f"  {render(problem)}" for problem in problems if problem.severity == "error")
-    return Failure(exit_codes.CONFIG, f"no node can start with the files of {source}", lines)
+    return Failure(exit_codes.CONFIG, f"cannot restore {source}: its ha.cf or authkeys has errors", lines)
 
 
 def _ha_cf(data: bytes, saved: HaConfig, origin: BackupOrigin, here: Machine, moved: Mapping[str, str]) -> bytes:
@@ -175,11 +175,21 @@ def _about_addresses(config: HaConfig, here: Machine, nodes: int) -> Iterator[Fi
             named = [link.address for link in lines if isinstance(link, Ucast) and _says_ipv6(link) == ipv6]
             if not own:
                 kind = {None: "an", False: "an IPv4", True: "an IPv6"}[ipv6]
-                text = f"the cluster has a link on {device}, and this machine has no such interface with {kind} address"
-                yield Finding(text, "give it an address in the old network, or name the new addresses: OLD=NEW")
+                text = (
+                    f"the cluster uses a link on {device}, but this machine has no such interface with {kind} address"
+                )
+                yield Finding(
+                    text,
+                    "configure an address in the old network, or add OLD=NEW to the restore command for "
+                    "each changed address",
+                )
             elif len(set(named)) >= nodes and set(own).isdisjoint(named) and all(map(is_address, named)):
-                text = f"{here.name} has the address {own[0]} on {device}, the nodes had {', '.join(named)}"
-                yield Finding(text, f"give it its old one, or enter the same on all machines with OLD={own[0]}")
+                text = f"the address of {here.name} on {device} is {own[0]}, but the backup lists {', '.join(named)}"
+                yield Finding(
+                    text,
+                    f"configure the node's old address, or add OLD={own[0]} to the restore command on all "
+                    "machines, where OLD is the old address",
+                )
 
 
 def _says_ipv6(link: Link) -> bool | None:

@@ -50,7 +50,7 @@ def restore(
             if file.place != "machine" and belongs_to_one_cluster(file.place, file.name):
                 of_cluster.append(File(file.place, file.name, file.content, file.mode))
             elif aside := _put(file, tops[file.place] / file.name, undo):
-                tell(f"{tops[file.place] / file.name} said something else, which is kept as {aside}")
+                tell(f"replaced {tops[file.place] / file.name}; the previous file is saved as {aside}")
         undo.callback(leave_no_trace, entrance)
         entrance.put(of_cluster)
         if kept_engine(directories.state) != engine:

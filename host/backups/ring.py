@@ -40,7 +40,7 @@ def read(data: bytes, source: object = CONF) -> Ring:
         root = parse(decoded(data))
         addresses = {node.name: tuple(node.addresses.values()) for node in node_list.listed(root)}
         if not addresses:
-            raise BadConf("it is missing, or has no nodelist")
+            raise BadConf("the file is missing or has no nodelist")
     except BadConf as error:
         raise Failure(exit_codes.CONFIG, error.at(source)) from None
     key = PurePosixPath(root.get("totem.keyfile") or CONF.with_name("authkey"))
@@ -65,5 +65,9 @@ def about_addresses(ring: Ring, here: Machine) -> Iterator[Finding]:
     own = {parsed(each.address) for each in here.interfaces}
     for address in ring.addresses.get(here.name, ()):
         if parsed(address) not in (None, *own):
-            text = f"{here.name} had the address {address}, which this machine has not"
-            yield Finding(text, f"give it that one, or enter the same on all machines with {address}=NEW")
+            text = f"the backup gives {here.name} the address {address}, which this machine does not have"
+            yield Finding(
+                text,
+                f"configure that address, or add {address}=NEW to the restore command on all machines, where "
+                "NEW is the new address",
+            )

@@ -34,7 +34,9 @@ def heard(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbeat]:
         try:
             links = {stack.enter_context(link.socket): link.name for link in open_links(config.links, None)}
         except LinkError as error:
-            raise Failure(exit_codes.CONFIG, f"a link of the saved cluster can't be used here: {error}") from None
+            raise Failure(
+                exit_codes.CONFIG, f"cannot open a cluster link from the backup on this machine: {error}"
+            ) from None
         until = time.monotonic() + _BEATS * config.keepalive / 1000
         while (left := until - time.monotonic()) > 0:
             for ready in select.select(list(links), [], [], left)[0]:

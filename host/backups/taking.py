@@ -53,7 +53,10 @@ def take(document: Document, directories: NodeDirectories, root: Path = Path("/"
     here = os.uname().nodename
     ha_cf = read_ha_cf(directories.config / HA_CF, here).config
     if ha_cf is None or not (directories.config / AUTHKEYS).exists():
-        text = f"no node could start with the files in {directories.config}: 'heartbeat check' says why"
+        text = (
+            f"cannot create a backup: ha.cf or authkeys in {directories.config} is missing or invalid. Run "
+            "'heartbeat check' for details"
+        )
         raise Failure(exit_codes.CONFIG, text)
     has_sbd = any((root / _UNITS).glob("heartbeat.service.requires/sbd.service"))
     of_ring = _of_ring(root) if ha_cf.engine == "corosync" else []
@@ -109,8 +112,10 @@ def lacking(document: Document, backup: Backup) -> Iterator[Finding]:
     for resource in resources(document):
         for name, value in resource.parameters.items():
             if value == MARK and f"secrets/{resource.id}/{name}" not in saved:
-                text = f"this node has no value of the secret {name} of {resource.id}"
-                yield Finding(text, f"'crm resource secret {resource.id} set {name}', or use another node")
+                text = f"this node has no value for the secret parameter {name} of {resource.id}"
+                yield Finding(
+                    text, f"run 'crm resource secret {resource.id} set {name}', or create the backup on another node"
+                )
 
 
 def write(backup: Backup, path: Path, *, replaces_any: bool = False) -> None:
@@ -121,12 +126,14 @@ def write(backup: Backup, path: Path, *, replaces_any: bool = False) -> None:
     data = to_bytes(backup)
     if os.path.lexists(path):
         if not stat.S_ISREG(path.lstat().st_mode):
-            raise Failure(exit_codes.CANNOT_CREATE, f"{path} is no plain file: expected the name of the backup's file")
+            raise Failure(exit_codes.CANNOT_CREATE, f"cannot write the backup to {path}: it is not a regular file")
         if not replaces_any and path.stat().st_size:
             try:
                 read(path)
             except Failure:
-                raise Failure(exit_codes.EXISTS, f"{path} exists and is no backup: -F replaces it") from None
+                raise Failure(
+                    exit_codes.EXISTS, f"{path} exists and is not a backup. Use 'crm -F' to overwrite it"
+                ) from None
         # The new file inherits the owner and mode of the old one.
         os.chown(path, os.geteuid(), os.getegid(), follow_symlinks=False)
         path.chmod(0o600)
@@ -185,7 +192,9 @@ def _answer(command: list[str]) -> list[str]:
     try:
         done = subprocess.run(["env", "LC_ALL=C", *command], capture_output=True, timeout=_ASK_S, check=False)
     except subprocess.TimeoutExpired:
-        raise Failure(exit_codes.TIMEOUT, f"{command[0]} does not say which files are of packages") from None
+        raise Failure(
+            exit_codes.TIMEOUT, f"{command[0]} timed out while looking up the packages that own the files"
+        ) from None
     return os.fsdecode(done.stdout).splitlines()
 
 

@@ -51,7 +51,9 @@ def reload_risks(root: Section, cluster: RunningCluster) -> Iterator[Risk]:
         yield from _lost_quorum(quorum, ring, [name for name in cluster.node_ids if name not in cluster.rings])
         # Removing a node shortens the token timeout too, but only by that node's share.
         if timeouts.token_ms < min(ring.token_ms, TOKEN_MS_DEFAULT) and len(quorum.nodes) >= len(cluster.node_ids):
-            text = f"a node that pauses for {timeouts.token_ms}ms would be lost, and with fencing it is reset"
+            text = (
+                f"a node that stalls for {timeouts.token_ms}ms would be declared lost, and reset if fencing is enabled"
+            )
             yield Risk("timing", text)
         if node in cluster.watchdogs:
             yield from _lost_fencing(node, timeouts, ring, cluster.watchdogs[node])
@@ -72,11 +74,18 @@ def _lost_quorum(quorum: QuorumSettings, ring: RingNow, offline: list[str]) -> I
     # A shortfall that exists already is not caused by this change. A tie breaker may be making up for it.
     if quorum.votes_needed - votes > max(0, ring.needed - ring.votes):
         text = f"the members would have no quorum with the new list ({votes} of {quorum.votes_needed} required votes)"
-        way = f"start {', '.join(offline)} first, or remove what is gone" if offline else "check the votes in the file"
+        way = (
+            (f"start {', '.join(offline)} first, or remove the nodes that no longer exist")
+            if offline
+            else "check the votes in the file"
+        )
         yield Risk("quorum", f"{text}, and would stop all services: {way}")
     if quorum.device and ring.startup_options and not quorum.startup_errors:
         text = f"Corosync still runs with {', '.join(ring.startup_options)}, which excludes a quorum device"
-        yield Risk("quorum", f"{text}: run 'crm cluster restart --all' first")
+        yield Risk(
+            "quorum",
+            f"{text}: run 'crm cluster restart --all' first, which stops all services unless maintenance mode is on",
+        )
 
 
 def _lost_fencing(node: str, new: Timeouts, ring: RingNow, watchdog: WatchdogNow | None) -> Iterator[Risk]:

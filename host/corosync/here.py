@@ -88,7 +88,7 @@ def run_tool(name: str, arguments: Sequence[str]) -> subprocess.CompletedProcess
     program = real_program(name)
     if program is None:
         package = "corosync-qdevice" if "qdevice" in name else "corosync"
-        raise Failure(exit_codes.NOT_INSTALLED, f"{name} is not installed: {this_family().install(package)}")
+        raise Failure(exit_codes.NOT_INSTALLED, f"{name} is not installed. Run '{this_family().install(package)}'")
     try:
         command = [str(program), *arguments]
         return subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=_TOOL_S, check=False)
@@ -101,4 +101,6 @@ def reload() -> None:
     done = run_tool("corosync-cfgtool", ["-R"])
     if done.returncode:
         said = tuple(f"  {line}" for line in (done.stdout + done.stderr).splitlines() if "Reloading" not in line)
-        raise Failure(exit_codes.ERROR, "Corosync has not taken its file: 'crm corosync log' says why", said)
+        raise Failure(
+            exit_codes.ERROR, "Corosync failed to reload its configuration. Run 'crm corosync log' for details", said
+        )

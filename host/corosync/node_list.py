@@ -84,12 +84,12 @@ def with_node(text: str, name: str, addresses: Mapping[int, str], wanted_id: int
     root = parse(text)
     nodes = listed(root)
     if any(node.name == name for node in nodes):
-        raise BadConf(f"there is a node {name} already")
+        raise BadConf(f"node {name} already exists")
     for node in nodes:
         if taken := [new for new in addresses.values() if any(is_same(new, own) for own in node.addresses.values())]:
-            raise BadConf(f"{taken[0]} is the address of {node.name}")
+            raise BadConf(f"the address {taken[0]} is already used by {node.name}")
     if nodes and nodes[0].addresses.keys() != addresses.keys():
-        raise BadConf(f"the nodes have {len(nodes[0].addresses)} links, and a new one needs an address on each")
+        raise BadConf(f"the cluster has {len(nodes[0].addresses)} links, and a new node needs an address on each")
     ids = {0, *(node.id for node in nodes)}
     identity = max(ids) + 1 if wanted_id in ids else wanted_id
     if identity > _ID_MAX:  # Older Corosync versions derived the IDs from addresses.
@@ -147,7 +147,7 @@ def with_address(text: str, name: str, link: int, address: str) -> str:
     """Return corosync.conf with a node's address on one link changed."""
     root = parse(text)
     if (holder := holder_of(root, address)) is not None and (holder[0].name, holder[1]) != (name, link):
-        raise BadConf(f"{address} is the address of {holder[0].name}")
+        raise BadConf(f"the address {address} is already used by {holder[0].name}")
     place = [node.name for node in listed(root)].index(name)
     return with_entry(text, root.below("nodelist.node")[place], f"ring{link}_addr", address)
 

@@ -60,4 +60,4 @@ def _follow_by_hand(*, is_wanted: bool) -> None:
     elif is_wanted and not process:
         done = here.run_tool(DEVICE, [])
         if done.returncode:
-            raise Failure(exit_codes.ERROR, f"{DEVICE} does not start", tuple(done.stderr.splitlines()))
+            raise Failure(exit_codes.ERROR, f"{DEVICE} failed to start", tuple(done.stderr.splitlines()))

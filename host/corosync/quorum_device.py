@@ -109,14 +109,16 @@ def share_certificate(members: Sequence[str]) -> None:
     for path in sorted(DATABASE.iterdir()):
         for ran in put_file(others, str(path), path.read_bytes(), 0o600, _STEP_S):
             if ran.code:
-                raise Failure(exit_codes.ERROR, f"{ran.node} did not get {path}: {why(ran)}")
+                raise Failure(exit_codes.ERROR, f"cannot copy {path} to {ran.node}: {why(ran)}")
 
 
 def _there(host: str, script: str, *arguments: str, given: bytes = b"") -> str:
     (ran,) = run_on([host], ["sh", "-c", script, "sh", *arguments], _STEP_S, given, by_ssh=True)
     if ran.code:
-        text = f"{host} {'signs no certificate' if ran.reached else 'is not reached over ssh'}: {why(ran)}"
-        raise Failure(exit_codes.ERROR, text, ("  docs/user/corosync.md says how it is done by hand",))
+        text = f"{host} {'failed to sign the certificate' if ran.reached else 'is not reachable over ssh'}: {why(ran)}"
+        raise Failure(
+            exit_codes.ERROR, text, ("  To set up the certificate manually, see 'crm help manual corosync'.",)
+        )
     return ran.out
 
 

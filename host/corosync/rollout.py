@@ -130,8 +130,15 @@ class Rollout:
         for node, now in told.items():
             heard = {peer for link in now.all_links if not link.name.startswith(prefixes) for peer in link.heard}
             if len(now.all_links) <= len(gone) or not heard >= told.keys() - {node}:
-                text = f"Corosync changes no address of the last link that works: 'crm cluster stop' on {name} first"
-                raise Failure(exit_codes.UNAVAILABLE, text, (f"  then this line on {name}, and on a member if any",))
+                text = (
+                    "Corosync cannot change an address on the only working link. Run 'crm cluster stop' on "
+                    f"{name} first, which stops or moves its services"
+                )
+                raise Failure(
+                    exit_codes.UNAVAILABLE,
+                    text,
+                    (f"  Then repeat this command on {name}, and on one running member if there is any.",),
+                )
 
     def remove(self, name: str, *, trial: bool = False) -> None:
         """Remove a node from the node list. The change takes effect when Corosync has stopped on that node."""
@@ -156,8 +163,8 @@ class Rollout:
         request.
         """
         if self.root.all("totem.key"):
-            text = "Corosync's key stands in corosync.conf itself: take totem.key out, and put it into a file of"
-            raise Failure(exit_codes.CONFIG, f"{text} its own on all nodes (corosync-keygen)")
+            text = "cannot rotate a key that is stored in corosync.conf. Remove totem.key, and"
+            raise Failure(exit_codes.CONFIG, f"{text} install the same key file from corosync-keygen on all nodes")
         self._refuse_strangers()
         self._refuse_risks(self.text)
         text, is_encrypted = self.text, all(ring.is_encrypted for ring in self.rings.values())
@@ -179,8 +186,18 @@ class Rollout:
             text = "Corosync's key file differs between the members, so a reload would split the cluster"
             raise Failure(exit_codes.UNSAFE, text, ("  Run 'crm cluster rotate-key' first.",))
         if any(path.startswith(ENCRYPTION_PATHS) for ring in self.rings.values() for path in ring.not_in_force):
-            text = "corosync.conf encrypts in another way than Corosync does, which may lose a node when it reads that"
-            raise Failure(exit_codes.UNSAFE, text, ("  'crm cluster restart --all' puts it in force",))
+            text = (
+                "the encryption settings in corosync.conf differ from those in use, and a reload may cause "
+                "the loss of a node"
+            )
+            raise Failure(
+                exit_codes.UNSAFE,
+                text,
+                (
+                    "  To apply them without stopping the services, run 'crm maintenance on', 'crm cluster "
+                    "restart --all' and 'crm maintenance off'.",
+                ),
+            )
 
     def _refuse_strangers(self, but: str = "") -> None:
         """Raise Failure if a node runs Corosync without Pacekeeper.
@@ -189,8 +206,10 @@ class Rollout:
         """
         known = {*self.rings, but}
         if alone := sorted({name for ring in self.rings.values() for name in ring.ring if name not in known}):
-            text = f"on {', '.join(alone)} Corosync runs without Pacekeeper, and would keep its old files"
-            raise Failure(exit_codes.UNAVAILABLE, text, ("  there: 'crm cluster start', or 'crm cluster stop'",))
+            text = f"Corosync is running without Pacekeeper on {', '.join(alone)} and would not receive the change"
+            raise Failure(
+                exit_codes.UNAVAILABLE, text, ("  Run either 'crm cluster start' or 'crm cluster stop' there first.",)
+            )
 
     def _refuse_risks(self, text: str, leaving: str = "") -> None:
         """Refuse the risks of a reload, and the defects that this change adds to the file."""
@@ -204,7 +223,11 @@ class Rollout:
 
     def _without_quorum(self, when: str) -> Failure:
         text = f"the members would have no quorum {when}, and would stop all services"
-        way = f"start {', '.join(self.off)} first, or remove what is gone" if self.off else "see 'crm cluster check'"
+        way = (
+            f"start {', '.join(self.off)} first, or remove the nodes that no longer exist"
+            if self.off
+            else ("run 'crm cluster check' for details")
+        )
         return Failure(exit_codes.QUORUM, f"{text}: {way}")
 
     def _put(self, text: str, *, boxes: tuple[KeyBox, ...] = (), leaving: int = 0, trial: bool = False) -> None:
@@ -212,8 +235,8 @@ class Rollout:
             self.refuse_other_encryption()
         answer = self._order(PutRingFiles(encoded(text), mark_of(self.root), boxes, leaving), trial=trial)
         if answer.problems:
-            way = "Corosync goes on as it was; enter it again when that is mended"
-            raise Failure(exit_codes.ERROR, f"not every member can take the change: {way}", answer.problems)
+            way = "Corosync was not reloaded. Fix the following problems and repeat the command"
+            raise Failure(exit_codes.ERROR, f"some members rejected the change. {way}", answer.problems)
         if not trial:
             self.text, self.root = text, self._parsed(text)
 
@@ -240,7 +263,10 @@ class Rollout:
                 return
             if time.monotonic() > until:
                 said = tuple(f"  {node}: {', '.join(paths)}" for node, paths in late.items() if paths)
-                text = "corosync.conf is changed, but Corosync goes on without that: 'crm corosync log' says why"
+                text = (
+                    "corosync.conf was changed, but Corosync has not applied the change. Run 'crm corosync "
+                    "log' for details"
+                )
                 raise Failure(exit_codes.TIMEOUT, text, said)
             time.sleep(_LOOK_S)
 

@@ -40,7 +40,7 @@ def all_findings(
 
 def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]:
     """Report recently discarded conflicting configurations, because a user's change may have been lost."""
-    summary = "a configuration is kept aside on this node and does not count"
+    summary = "a conflicting configuration was discarded, and a copy is saved on this node"
     advice = advise("List the discarded configurations", "crm cib divergences")
     for each in kept:
         if now - each.kept_at < REMEMBERED_S and not each.is_empty:

@@ -68,7 +68,7 @@ def _problem(replica: Replica, primary: str) -> Finding:
 def _not_promotable(standbys: list[Replica]) -> Iterator[Finding]:
     for each in standbys:
         if each.instance.agent == REDIS and (each.instance.promotion_score or 0) <= 0:
-            summary = f"{each.instance.resource} on {each.instance.place} can't take over yet"
+            summary = f"{each.instance.resource} on {each.instance.place} cannot be promoted yet"
             yield _finding(each, RISK, "replication.no-score", summary, "its agent has given it no promotion score")
 
 

@@ -14,7 +14,7 @@ from manage.status.finding import RISK, UNSEEN, WELL, Finding
 from manage.status.not_running import listed
 from stonith.coverage import troubles
 
-_TEST = advise("Test the devices, which fences no node", "crm cluster fence-test")
+_TEST = advise("Test the devices (this does not fence any node)", "crm cluster fence-test")
 _RETEST = advise("Repair or reconfigure the fencing device, then repeat the test", "crm cluster fence-test")
 
 
@@ -36,11 +36,11 @@ def about_last_test(document: Document, test: FencingTest | None) -> list[Findin
 
 def _problems(test: FencingTest) -> Iterator[Finding]:
     for node in test.out_of_reach:
-        summary, cause = f"nothing can fence {node}", "when it is lost, its services stay down"
+        summary, cause = f"no device can fence {node}", "if the node fails, its services cannot fail over"
         yield Finding.of(RISK, "fencing.unreachable", summary, cause, remedy=_RETEST, node=node)
     for device in test.of_no_use:
-        summary = f"fencing device {device} answers, and reaches no node"
-        cause = "pcmk_host_list or pcmk_host_map has to name one"
+        summary = f"fencing device {device} responds but cannot fence any node"
+        cause = "pcmk_host_list or pcmk_host_map must name at least one node"
         yield Finding.of(RISK, "fencing.device-unused", summary, cause, remedy=_RETEST, resources=(device,))
     for each in troubles(test.answers):
         yield Finding.of(

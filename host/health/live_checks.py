@@ -37,7 +37,7 @@ def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes) -> lis
     if status.summary.fencing_enabled:
         found += about_last_test(backend.parsed(), last_test(backend))
     found += about_replication(status, data, is_live=True)
-    passed = Finding.of(WELL, "surroundings.ok", "no conflicting unit, process or address and no full disk was found")
+    passed = Finding.of(WELL, "surroundings.ok", "no conflicting units, processes or addresses, and no full disks")
     return [*found, *(about_surroundings(backend, found) or [passed])]
 
 
@@ -60,7 +60,7 @@ def _about_machines(backend: Backend) -> list[Finding]:
         found.append(_not_checked(listed(list(answer.off)), "only online nodes can be checked"))
     return [
         *refused_nodes(answer.members, answer.off, addresses_of).values(),
-        *(found or [Finding.of(WELL, "machines.ok", f"{_MACHINES} of the nodes are as they should be")]),
+        *(found or [Finding.of(WELL, "machines.ok", f"{_MACHINES} are OK on all nodes")]),
         *about_watchdogs(backend.parsed(), answer.members),
     ]
 
