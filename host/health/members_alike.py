@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Callable, Iterator, Sequence
 
 from msgspec import Struct
@@ -18,6 +17,7 @@ from host.health import ring_alike
 from host.joining.join_checks import CLOCKS_MS_MAX
 from host.restarting.risks import file_risks
 from ipc.distribution import this_family
+from ipc.problems import Severity
 from manage.ground.durations import in_words
 from manage.ground.remedy import Remedy, advise
 from manage.status.finding import REMEMBERED_S, RISK, WRONG, Finding
@@ -27,8 +27,8 @@ _AUTHKEYS = "/etc/ha.d/authkeys"
 _STATE = "/var/lib/pacekeeper"
 _COPY = advise("On a node whose ha.cf is correct, copy the file to the other nodes", "crm cluster copy", _HA_CF)
 _KEYS_FIRST = advise("Repair authkeys first")
-_INFO = re.compile(r": info: ")
-_ERROR = re.compile(r": error: ")
+_IPV6_MTU_MIN = 1280
+"""Linux disables IPv6 on an interface with a smaller MTU."""
 
 
 class Aspect(Struct, frozen=True):
@@ -101,9 +101,9 @@ def _files(members: Sequence[NodeFiles], unlike: dict[str, str], conflicts: dict
     if conflicts:
         wait = _KEYS_FIRST
     for node, taken in trials.items():
-        for line in taken.problems:
-            if not _INFO.search(line):
-                level, summary = WRONG if _ERROR.search(line) else RISK, f"a file on {node} has a problem"
+        for line, severity in zip(taken.problems, _severities(taken), strict=True):
+            if severity != "info":
+                level, summary = WRONG if severity == "error" else RISK, f"a file on {node} has a problem"
                 finding = Finding.of(level, "machines.file-problem", summary, line, remedy=_check_files(node))
                 yield replace(finding, text=f"{node}: {line}", node=node)
         for text in taken.changes:
@@ -115,6 +115,15 @@ def _files(members: Sequence[NodeFiles], unlike: dict[str, str], conflicts: dict
                 summary, advice = f"a change on {node} needs a restart", wait or _restart(trials, node)
                 finding = Finding.of(RISK, "machines.restart-pending", summary, text, remedy=advice, node=node)
                 yield replace(finding, text=f"{node}: {text}")
+
+
+def _severities(taken: FilesTaken) -> Sequence[Severity]:
+    """Return the severity of each problem. Released versions send it only inside the text, as `FILE: severity: `."""
+    if len(taken.severities) == len(taken.problems):
+        return taken.severities
+    return [
+        "info" if ": info: " in line else "warning" if ": warning: " in line else "error" for line in taken.problems
+    ]
 
 
 def _restart(trials: dict[str, FilesTaken], node: str) -> Remedy:
@@ -281,8 +290,10 @@ def _narrow(now: dict[str, NodeNow]) -> Iterator[Finding]:
         text = f"on link {name} packets of {lost} bytes do not get through between {node} and {', '.join(peers)}"
         text += f", those of {passes} do"
         advice = advise(f"Repair the network path, or set the MTU of the link's interfaces to {passes} on all nodes")
-        if now[node].ring is None and (device := name.split()[1:2]):
-            advice = advise(advice.instruction, "ip link set", *device, "mtu", str(passes))
+        has_one_name = all(any(link.name == name for link in each.all_links) for each in now.values())
+        if now[node].ring is None and has_one_name and passes >= _IPV6_MTU_MIN and (device := name.split()[1:2]):
+            instruction = "Repair the network path, or lower the MTU until the next reboot"
+            advice = advise(instruction, "ip link set", *device, "mtu", str(passes), on=", ".join(now))
         yield Finding.of(WRONG, "machines.link-mtu", text, remedy=advice, node=node, facts={"id": name, "mtu": passes})
 
 

@@ -34,7 +34,8 @@ def about_files(rings: Rings) -> Iterator[Finding]:
             advice = advise("Do not reload Corosync before the key files match")
         elif any(path.startswith(ENCRYPTION_PATHS) for each in late.values() for path in each):
             risk = "A reload may lose a node, and a restart outside maintenance mode stops all services."
-            advice = advise("Enter maintenance mode, then restart all nodes", "crm cluster restart", "--all", risk=risk)
+            instruction = "Restart all nodes, with 'crm maintenance on' before and 'crm maintenance off' afterwards"
+            advice = advise(instruction, "crm cluster restart", "--all", risk=risk)
         yield Finding.of(RISK, "machines.corosync-pending", summary, paths, remedy=advice)
     if keys:
         summary, cause = f"Corosync's key file differs between {keys}", "a node that restarts may not be heard"

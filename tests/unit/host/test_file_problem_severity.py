@@ -1,0 +1,24 @@
+"""Health takes the severity of a problem in ha.cf from a typed field, and from the text only for released nodes."""
+
+import pytest
+
+from host.health.members_alike import compare
+from tests.unit.host.test_members_alike import ONE, TWO, changed
+
+
+def levels(**answer):
+    return [each.level for aspect in compare([ONE, changed(TWO, **answer)], (), 10) for each in aspect.findings]
+
+
+@pytest.mark.parametrize("text", ["reworded", "ha.cf:3: error: bad value ': info: '"])
+@pytest.mark.parametrize(("severity", "expected"), [("info", []), ("warning", ["risk"]), ("error", ["wrong"])])
+def test_the_text_does_not_affect_the_level(text, severity, expected):
+    assert levels(problems=(text,), severities=(severity,)) == expected
+
+
+def test_the_lines_of_a_released_node_are_classified():
+    assert levels(ok=False, problems=("f:1: info: a", "f:2: warning: b", "f:3: error: c")) == ["risk", "wrong"]
+
+
+def test_a_rejection_without_a_severity_is_an_error():
+    assert levels(ok=False, problems=("ha.cf: cannot be read",)) == ["wrong"]
