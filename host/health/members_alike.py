@@ -1,4 +1,4 @@
-"""Whether the nodes of a running cluster still suit each other, as each of them sees it. Pure."""
+"""Compares the configuration, links, clocks and versions that the cluster's nodes report. It performs no I/O."""
 
 from __future__ import annotations
 
@@ -32,16 +32,19 @@ _IPV6_MTU_MIN = 1280
 
 
 class Aspect(Struct, frozen=True):
-    """What is looked at, as a sentence that holds where nothing was found."""
+    """One check and its findings. `well` is the message to display if there are no findings."""
 
     well: str
     findings: tuple[Finding, ...]
     urgent: bool = False
-    """Whether services or changes suffer by it now."""
+    """Whether a finding affects services or configuration changes immediately."""
 
 
 def compare(members: Sequence[NodeFiles], off: Sequence[str], took_ms: int) -> list[Aspect]:
-    """`members`: what each told on a trial; `off`: nodes that could not be asked; `took_ms`: how long all that took."""
+    """Compare the members' reports from a trial reload, and return the result of each check.
+
+    `off` lists the offline nodes, and `took_ms` is the time that collecting the reports took.
+    """
     now = {member.node: member.taken.now for member in members if member.taken.now is not None}
     in_files = dict(
         differences({each.node: {one.name: one.in_file for one in each.taken.settings} for each in members})
@@ -141,7 +144,7 @@ def _alike(members: Sequence[NodeFiles]) -> str:
 
 
 def _unlike(members: Sequence[NodeFiles], in_files: dict[str, str]) -> Iterator[Finding]:
-    """What has to be alike and is not: in the files, or in what the nodes were started with."""
+    """Report cluster-wide settings that differ between the nodes' ha.cf files or between their running values."""
     in_force = dict(
         differences({each.node: {one.name: one.in_force for one in each.taken.settings} for each in members})
     )
@@ -172,7 +175,10 @@ def _nodes(now: dict[str, NodeNow]) -> Iterator[Finding]:
 
 
 def _addresses(now: dict[str, NodeNow]) -> Iterator[Finding]:
-    """A node that has moved is answered all the same, but one that starts with the old address does not find it."""
+    """Report node addresses that are missing from a peer's ha.cf.
+
+    A running peer still replies to a changed address, but cannot find the node after a restart.
+    """
     in_use = {link.address for told in now.values() for link in told.all_links}
     named = {node: {address for link in told.all_links for address in link.named} for node, told in now.items()}
     for node, told in now.items():
@@ -196,9 +202,9 @@ def _update_address(new: str, unused: set[str]) -> Remedy:
 
 
 def unclaimed(now: dict[str, NodeNow], gone: str = "") -> dict[str, list[str]]:
-    """By node, the addresses in its ucast lines that no node has, but the one that is `gone`.
+    """Return, for each node, the ucast addresses that belong to no node other than `gone`.
 
-    None where that can't be told: while a node is away, or has another address than the files say.
+    The result is empty if this cannot be determined, because a node is offline or uses an address that ha.cf lacks.
     """
     now = {node: told for node, told in now.items() if node != gone}
     if any(name not in (*now, gone) for told in now.values() for name in told.nodes) or any(_addresses(now)):
@@ -237,7 +243,7 @@ def _keys(members: Sequence[NodeFiles]) -> Iterator[Finding]:
 
 def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
     silent: dict[str, set[tuple[str, str]]] = {}
-    """By link: who does not hear whom."""
+    """For each link, the (receiver, sender) pairs between which no heartbeats arrive."""
     for node, told in now.items():
         for link in told.all_links:
             deaf = [name for name in _others_on(link, node, now) if name not in link.heard]
@@ -268,18 +274,18 @@ def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
 
 
 def _shared_name(link: LinkNow, told: NodeNow) -> str:
-    """Corosync's have each node's own address behind their number."""
+    """Return a link's name without the local address that the names of Corosync links include."""
     return link.name if told.ring is None else link.name.split()[0]
 
 
 def _others_on(link: LinkNow, node: str, now: dict[str, NodeNow]) -> list[str]:
-    """Who should be heard on a node's link."""
+    """Return the peers from which a node should receive heartbeats on a link."""
     is_for_all = link in now[node].links
     return [name for name, told in now.items() if name != node and (is_for_all or told.ipv6_links is not None)]
 
 
 def _narrow(now: dict[str, NodeNow]) -> Iterator[Finding]:
-    """Both ends tell of a path, perhaps with other names for the link."""
+    """Report paths that drop large packets. Reports from both ends are merged if they use the same link name."""
     found: dict[tuple[str, str, int, int], list[str]] = {}
     for node, told in now.items():
         for link in told.all_links:
@@ -307,7 +313,10 @@ def _without_ipv6(now: dict[str, NodeNow]) -> Iterator[Finding]:
 
 
 def _cut_off(silent: set[tuple[str, str]]) -> str:
-    """Who has lost a link in both directions, where all that is silent comes of one node; else empty."""
+    """Name the two sides of a link failure that isolates one node in both directions.
+
+    Otherwise return an empty string.
+    """
     if not silent or any((speaker, listener) not in silent for listener, speaker in silent):
         return ""
     common = [name for name in sorted({name for pair in silent for name in pair}) if all(name in p for p in silent)]
@@ -325,7 +334,7 @@ def _disks(now: dict[str, NodeNow]) -> Iterator[Finding]:
 
 
 def _clocks(now: dict[str, NodeNow], took_ms: int) -> Iterator[Finding]:
-    """Where most agree it is the others that are wrong; of two nobody can say which one is."""
+    """Report clocks that differ from the majority. Without a majority, report the two that are furthest apart."""
     if not now:
         return
     clocks = sorted((told.clock_ms, node) for node, told in now.items())
@@ -385,9 +394,9 @@ def _deaths(now: dict[str, NodeNow]) -> Iterator[Finding]:
 def refused_nodes(
     members: Sequence[NodeFiles], missing: Sequence[str], addresses_of: Callable[[str], Sequence[str]]
 ) -> dict[str, Finding]:
-    """Of the missing nodes those that run, but are not let in.
+    """Return a finding for each `missing` node that is running but whose packets the members reject.
 
-    Names are looked up only where somebody is refused: that may take long while a network is down.
+    Host names are resolved only if packets are being rejected, because that can be slow during a network failure.
     """
     found: dict[str, Finding] = {}
     if not any(member.taken.now is not None and member.taken.now.refused for member in members):
@@ -403,7 +412,7 @@ def refused_nodes(
         }
         if why:
             text = f"node {node} runs, but {', '.join(why)} refuse{'s' * (len(why) == 1)} what it sends"
-            # Where most are together, the one that is left out is the odd one; else nobody can say who is right.
+            # Assume that a majority has the correct key. Without a majority, either side may be wrong.
             if len(members) > len(missing):
                 instruction = f"Copy {_AUTHKEYS} from {members[0].node} to {node}, then restart the cluster software"
                 advice = advise(instruction, "heartbeat restart", on=node)

@@ -1,4 +1,4 @@
-"""Whether the Corosyncs of a running cluster suit each other, as each node sees its own. Pure."""
+"""Compares the Corosync configuration and state that the nodes report. It performs no I/O."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from manage.ground.remedy import advise
 from manage.status.finding import RISK, WRONG, Finding
 
 Rings = Mapping[str, RingNow]
-"""By node."""
+"""The Corosync state of each node."""
 
 
 def about_files(rings: Rings) -> Iterator[Finding]:
-    """corosync.conf and the key: readable, alike, in force."""
+    """Report a corosync.conf or key file that is unreadable, differs between nodes or has unapplied changes."""
     for node, ring in rings.items():
         if ring.trouble:
             summary = f"Corosync's files on {node} cannot be used"
@@ -44,7 +44,7 @@ def about_files(rings: Rings) -> Iterator[Finding]:
 
 
 def about_encryption(rings: Rings) -> Iterator[Finding]:
-    """Whoever is on the network can read the configuration otherwise."""
+    """Report unencrypted Corosync traffic."""
     if not all(ring.is_encrypted for ring in rings.values()):
         cause = "who is on the nodes' network can read the configuration, with its passwords"
         advice = advise("If the transport is knet, enable encryption", "crm cluster rotate-key")
@@ -52,7 +52,7 @@ def about_encryption(rings: Rings) -> Iterator[Finding]:
 
 
 def about_members(rings: Rings, members: set[str]) -> Iterator[Finding]:
-    """Who has a vote in the ring, and takes no part."""
+    """Report nodes that run Corosync without Pacekeeper."""
     for name in sorted({name for ring in rings.values() for name in ring.ring} - members):
         summary, cause = f"on {name} Corosync runs without Pacekeeper", "it has a vote, and takes no service"
         advice = advise("Start the cluster software", "crm cluster start", on=name)
@@ -60,7 +60,7 @@ def about_members(rings: Rings, members: set[str]) -> Iterator[Finding]:
 
 
 def about_device(rings: Rings) -> Iterator[Finding]:
-    """Without its vote, the loss of a node may be the loss of quorum."""
+    """Report a quorum device that is not voting, since a node failure may then cause loss of quorum."""
     if stopped := [node for node, ring in rings.items() if ring.device == "stopped"]:
         summary = f"the daemon of the quorum device does not run on {', '.join(stopped)}"
         advice = advise("Start corosync-qdevice", "crm cluster start", on=", ".join(stopped))
@@ -73,7 +73,7 @@ def about_device(rings: Rings) -> Iterator[Finding]:
 
 
 def _odd(rings: Rings, mark_of: Callable[[RingNow], bytes]) -> str:
-    """`n1, n2 and n3`: the nodes by what they have; empty where all have the same."""
+    """List the nodes grouped by a digest, as in `n1, n2 and n3`. Return an empty string if all digests are equal."""
     groups: dict[bytes, list[str]] = {}
     for node, ring in rings.items():
         if not ring.trouble:

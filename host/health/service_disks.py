@@ -1,4 +1,4 @@
-"""Checks the file systems below the services and the cluster software of this node: full, read-only or failing."""
+"""Detects full, read-only or failing file systems that this node's services or cluster software use."""
 
 from __future__ import annotations
 

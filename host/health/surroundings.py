@@ -1,7 +1,8 @@
-"""What no monitor sees, looked for on each node when somebody asks: units that start by themselves, services that were
-started by hand, addresses that another machine uses, failing disks, names that lead astray.
+"""Inspects each node for problems that monitor operations cannot detect.
 
-It is told and never acted on. An agent is asked only where a cheap look has found something.
+These are resource units that start at boot, manually started copies of services, duplicate IP addresses, failing disks
+and wrong entries in /etc/hosts. They are only reported, never corrected. An agent is run only if a cheap check has
+found a sign of its service.
 """
 
 from __future__ import annotations
@@ -56,7 +57,7 @@ from pengine.vocabulary import CLONE, PRIMITIVE, STOPPED
 MONITORS_MAX = 8
 MONITOR_MS_MAX = 10_000
 _AZURE_NETWORK = "12:34:56:78:9a:bc"
-"""With this hardware address Microsoft's cloud answers ARP in the place of every machine."""
+"""The MAC address with which Azure's network answers every ARP request."""
 _ARP_MS = 300
 _ON = "on {}: "
 _PID_FILES = ("pid", "pidfile", "pid_file", "state")
@@ -66,11 +67,11 @@ _ACTIVE_UNITS = "/run/systemd/units/invocation:"
 
 
 class Observation(msgspec.Struct, frozen=True):
-    """What one node has found. `{}` in the finding's text stands for all nodes that found the same."""
+    """One result of inspecting a node. `{}` in the finding's text is replaced by all nodes with the same finding."""
 
     finding: Finding | None = None
     names: dict[str, str] = {}
-    """Where /etc/hosts lets the names of other nodes lead."""
+    """The address that the node's /etc/hosts gives for each other node."""
     own: tuple[str, ...] = ()
     """The addresses that the node has."""
 
@@ -154,7 +155,7 @@ def _astray(sights: dict[str, list[Observation]]) -> Iterator[Finding]:
 
 
 def look_around(read: Callable[[], bytes], name: str) -> Iterator[Observation]:
-    """On this node, which has that name; what may hang comes last. `read` gives the CIB as it is then."""
+    """Inspect the local node, whose name is `name`. Checks that may hang run last. `read` returns the current CIB."""
     document = Document.from_bytes(read(), "the CIB")
     cluster = _cluster(document)
     node = find_node(cluster, name, name)
@@ -225,7 +226,7 @@ def _is_watched(primitive: Resource) -> bool:
 
 
 def _in_hosts(names: Sequence[str]) -> dict[str, str]:
-    """Not by the resolver: that may take long while a network is down."""
+    """Look up IPv4 addresses directly in /etc/hosts. The resolver could block during a network failure."""
     found: dict[str, str] = {}
     with suppress(OSError):
         for line in _HOSTS.read_text(encoding="utf-8", errors="replace").splitlines():
@@ -248,7 +249,10 @@ def _station(kernel: Kernel, probe: Operation) -> Iterator[tuple[str, arp.Statio
 
 
 def _used_elsewhere(resource: str, station: arp.Station) -> Finding | None:
-    """Asked twice, and while it is still here: an address that is just moving is answered for by the next node."""
+    """Report a virtual IP for which another machine answers ARP requests.
+
+    Probe twice and confirm that the address is still local, so that a failover in progress is not reported.
+    """
     try:
         other = arp.holder(station, _ARP_MS)
         if other in (None, _AZURE_NETWORK) or arp.holder(station, _ARP_MS) != other:
@@ -280,7 +284,7 @@ def _started_by_hand(
         running = [each.resource for each, runs in zip(suspects, pool.map(_runs, suspects), strict=True) if runs]
     if not running:
         return
-    cluster = _cluster(Document.from_bytes(read(), "the CIB"))  # which may have moved it here meanwhile
+    cluster = _cluster(Document.from_bytes(read(), "the CIB"))  # The resource may have moved here meanwhile.
     for name in running:
         resource = cluster.by_id.get(name)
         nodes = [each.name for each in resource.found.running_on] if resource is not None else [node.name]
@@ -323,7 +327,7 @@ def _has_traces(probe: Operation, own: Sequence[str], programs: set[str]) -> boo
 
 def _is_costly(probe: Operation) -> bool:
     if probe.agent.standard != "ocf":
-        return False  # the times in the meta-data of units and scripts are the same for all
+        return False  # All units and init scripts have the same generic timeouts in their metadata.
     metadata = read_metadata(probe.agent.standard, probe.agent.provider, probe.agent.type)
     return metadata is None or metadata.has_costly_monitor
 

@@ -21,7 +21,7 @@ from manage.drill.votes import Votes, of_corosync
 
 
 def member_trials(client: Client) -> dict[str, FilesTaken]:
-    """Return each member's result of a trial reload; nothing while there is no DC. Raises ClientError."""
+    """Return each member's result of a trial reload, or an empty mapping if there is no DC. Raises ClientError."""
     members = client.change_files(None, trial=True).members if client.state().dc else ()
     return {member.node: member.taken for member in members}
 
