@@ -55,35 +55,40 @@ def compare(members: Sequence[NodeFiles], off: Sequence[str], took_ms: int) -> l
     if conflicts:  # their remedies reload the files
         node_findings = tuple(replace(each, remedy=_KEYS_FIRST) for each in node_findings)
     return [
-        Aspect("all nodes were looked at", tuple(_absent(members, off))),
-        Aspect("ha.cf and authkeys have no fault, and are in force", tuple(_files(members, in_files, conflicts))),
+        Aspect("all nodes were checked", tuple(_absent(members, off))),
+        Aspect(
+            "ha.cf and authkeys are valid and have no unapplied changes", tuple(_files(members, in_files, conflicts))
+        ),
         Aspect(_alike(members), tuple(_unlike(members, in_files))),
-        Aspect("all nodes know the same nodes and keys", (*node_findings, *_keys(members))),
+        Aspect("all nodes have the same node list and keys", (*node_findings, *_keys(members))),
         *(_of_corosync(rings, {member.node for member in members}) if rings else ()),
-        Aspect("on every link each node hears all others", (*_links(now), *_narrow(now), *_without_ipv6(now))),
+        Aspect("all nodes can reach each other on every link", (*_links(now), *_narrow(now), *_without_ipv6(now))),
         Aspect("all nodes can write to their disks", tuple(_disks(now)), urgent=True),
         Aspect("the clocks agree", tuple(_clocks(now, took_ms))),
-        Aspect("the daemons have run since they were started", tuple(_deaths(now))),
+        Aspect("no daemon has crashed recently", tuple(_deaths(now))),
         Aspect("all nodes have the same version", tuple(_versions(now))),
     ]
 
 
 def _of_corosync(rings: ring_alike.Rings, members: set[str]) -> Iterator[Aspect]:
-    yield Aspect("corosync.conf and its key are alike, and in force", tuple(ring_alike.about_files(rings)))
-    yield Aspect("Corosync encrypts", tuple(ring_alike.about_encryption(rings)))
-    yield Aspect("Pacekeeper runs wherever Corosync does", tuple(ring_alike.about_members(rings, members)))
+    yield Aspect(
+        "corosync.conf and its key are the same on all nodes and have no unapplied changes",
+        tuple(ring_alike.about_files(rings)),
+    )
+    yield Aspect("Corosync traffic is encrypted", tuple(ring_alike.about_encryption(rings)))
+    yield Aspect("Pacekeeper is running on every Corosync member", tuple(ring_alike.about_members(rings, members)))
     if any(ring.device for ring in rings.values()):
-        yield Aspect("the quorum device votes", tuple(ring_alike.about_device(rings)))
+        yield Aspect("the quorum device is voting", tuple(ring_alike.about_device(rings)))
 
 
 def _absent(members: Sequence[NodeFiles], off: Sequence[str]) -> Iterator[Finding]:
     for node in off:
         advice = advise("Show the reason", "crm cluster health")
-        yield Finding.of(WRONG, "machines.offline", f"{node} is not in the cluster now", remedy=advice, node=node)
+        yield Finding.of(WRONG, "machines.offline", f"{node} is offline", remedy=advice, node=node)
     for member in members:
         if member.taken.now is None:
-            why = " ".join(member.taken.problems) or "its version is older"
-            summary, advice = f"{member.node} told nothing of itself", _check_files(member.node)
+            why = " ".join(member.taken.problems) or "it runs an older version"
+            summary, advice = f"{member.node} did not report its state", _check_files(member.node)
             yield Finding.of(WRONG, "machines.no-answer", summary, why, remedy=advice, node=member.node)
 
 
@@ -106,11 +111,11 @@ def _files(members: Sequence[NodeFiles], unlike: dict[str, str], conflicts: dict
     for node, taken in trials.items():
         for line, severity in zip(taken.problems, _severities(taken), strict=True):
             if severity != "info":
-                level, summary = WRONG if severity == "error" else RISK, f"a file on {node} has a problem"
+                level, summary = WRONG if severity == "error" else RISK, f"a configuration file on {node} has a problem"
                 finding = Finding.of(level, "machines.file-problem", summary, line, remedy=_check_files(node))
                 yield replace(finding, text=f"{node}: {line}", node=node)
         for text in taken.changes:
-            summary = f"{node}: its files were changed, and it goes on without that"
+            summary = f"ha.cf or authkeys on {node} has an unapplied change"
             advice = wait or advise("Apply the change", "heartbeat reload", on=node)
             yield Finding.of(RISK, "machines.reload-pending", summary, text, remedy=advice, node=node)
         for text in taken.later:
@@ -138,9 +143,7 @@ def _restart(trials: dict[str, FilesTaken], node: str) -> Remedy:
 
 def _alike(members: Sequence[NodeFiles]) -> str:
     silent = ", ".join(member.node for member in members if not member.taken.settings)
-    return (
-        f"all nodes have the same times and rules in ha.cf{f', as far as known: {silent} told none' if silent else ''}"
-    )
+    return f"all nodes have the same cluster-wide settings in ha.cf{f' (not reported by {silent})' if silent else ''}"
 
 
 def _unlike(members: Sequence[NodeFiles], in_files: dict[str, str]) -> Iterator[Finding]:
@@ -150,18 +153,18 @@ def _unlike(members: Sequence[NodeFiles], in_files: dict[str, str]) -> Iterator[
     )
     for name, sentence in in_files.items():
         is_in_force = name in in_force and name not in OF_STARTS
-        where = ", and works with it" if in_force.get(name) == sentence and is_in_force else ""
+        where = ", and these values are in effect" if in_force.get(name) == sentence and is_in_force else ""
         if name not in in_force:
             force = next((one.in_force for each in members for one in each.taken.settings if one.name == name), "")
-            where = f"; {force} is in force on all" if force else ""
+            where = f"; all nodes currently use {force}" if force else ""
         level, summary = WRONG if is_in_force else RISK, f"{sentence} in ha.cf{where}"
         advice = advise(f"Give all nodes the same {name} in {_HA_CF}")
         yield Finding.of(level, "machines.setting-differs", summary, remedy=advice, facts={"id": name})
     for name, sentence in in_force.items():
         if name not in in_files:
             behind = [m.node for m in members for s in m.taken.settings if s.name == name and s.in_force != s.in_file]
-            cause = f"their files are alike, and not in force on {', '.join(behind)} yet"
-            summary = f"until the next start {sentence}"
+            cause = f"ha.cf is the same on all nodes, but is not yet applied on {', '.join(behind)}"
+            summary = f"until the next restart, {sentence}"
             yield Finding.of(WRONG, "machines.setting-pending", summary, cause, facts={"id": name})
 
 
@@ -170,7 +173,7 @@ def _nodes(now: dict[str, NodeNow]) -> Iterator[Finding]:
     for node, told in now.items():
         missing = [name for name in known if name not in told.nodes]
         if missing:
-            summary = f"{node}: its {_HA_CF} does not name {', '.join(missing)}, as others do"
+            summary = f"{_HA_CF} on {node} does not list {', '.join(missing)}, unlike the other nodes' files"
             yield Finding.of(RISK, "machines.node-missing", summary, remedy=_COPY, node=node)
 
 
@@ -189,7 +192,7 @@ def _addresses(now: dict[str, NodeNow]) -> Iterator[Finding]:
                 if other != node and address not in known and is_ipv6(address) in map(is_ipv6, known)
             ]
             if lacking:
-                text = f"{node} has the address {address}, which ha.cf on {', '.join(lacking)} does not name"
+                text = f"the address {address} of {node} is missing from ha.cf on {', '.join(lacking)}"
                 advice = _update_address(address, {each for other in lacking for each in named[other]} - in_use)
                 yield Finding.of(RISK, "machines.address-missing", text, remedy=advice, node=node)
 
@@ -222,7 +225,7 @@ def _left_over(now: dict[str, NodeNow]) -> Iterator[Finding]:
         for address in dict.fromkeys(addresses):
             nodes.setdefault(address, []).append(node)
     for address, having in nodes.items():
-        text = f"ha.cf on {', '.join(having)} has a ucast line for {address}, which is no node's address"
+        text = f"ha.cf on {', '.join(having)} has a ucast line for {address}, which does not belong to any node"
         advice = advise("Remove that line, then apply the change", "heartbeat reload", on=", ".join(having))
         yield Finding.of(RISK, "machines.address-unused", text, remedy=advice, facts={"id": address})
 
@@ -236,7 +239,7 @@ def _keys(members: Sequence[NodeFiles]) -> Iterator[Finding]:
     if len(set(held.values())) > 1:
         usual = max(held.values(), key=list(held.values()).count)
         others = ", ".join(node for node, keys in held.items() if keys != usual)
-        text = f"authkeys has other keys on {others} than on the other nodes"
+        text = f"the keys in authkeys on {others} differ from those on the other nodes"
         advice = advise("On a node whose file was not edited, copy it to the others", "crm cluster copy", _AUTHKEYS)
         yield Finding.of(WRONG, "machines.keys-differ", text, remedy=advice)
 
@@ -251,8 +254,8 @@ def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
     cut_off = {name: _cut_off(pairs) for name, pairs in silent.items()}
     for name, nodes in cut_off.items():
         if nodes:
-            text = f"{nodes} do not hear each other on link {name}"
-            advice = advise("Check its cables, interfaces and switch")
+            text = f"{nodes} cannot reach each other on link {name}"
+            advice = advise("Check the link's cables, interfaces and switch")
             yield Finding.of(WRONG, "machines.link-down", text, remedy=advice, facts={"id": name})
     for node, told in now.items():
         for link in told.all_links:
@@ -261,15 +264,22 @@ def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
                 continue
             deaf = [name for name in others if name not in link.heard]
             if deaf:
-                text = f"{node} does not hear {', '.join(deaf)} on its link {_shared_name(link, told)} ({link.address})"
+                text = (
+                    f"{node} receives no heartbeats from {', '.join(deaf)} on link "
+                    f"{_shared_name(link, told)} ({link.address})"
+                )
                 advice = advise("Check the cable and the switch, and that no firewall blocks the link's UDP port")
                 yield Finding.of(WRONG, "machines.link-silent", text, remedy=advice, node=node, facts={"id": link.name})
             alone = [name for name in others if name in link.heard and name not in link.connected and node < name]
             if alone:
-                text = f"{node} and {', '.join(alone)} hear each other on {_shared_name(link, told)}"
-                port = "of the same number" if told.ring is None else "of the streams (694, or streamport in ha.cf)"
+                text = f"{node} and {', '.join(alone)} exchange heartbeats on {_shared_name(link, told)}"
+                port = (
+                    ("(streamport in ha.cf, or else the link's UDP port number)")
+                    if told.ring is None
+                    else "(694, or streamport in ha.cf)"
+                )
                 text += ", but have no TCP connection"
-                advice = advise(f"Open the TCP port {port} in the firewalls of both nodes")
+                advice = advise(f"Open the cluster's TCP port {port} in the firewalls of both nodes")
                 yield Finding.of(WRONG, "machines.link-no-tcp", text, remedy=advice, node=node, facts={"id": link.name})
 
 
@@ -293,8 +303,8 @@ def _narrow(now: dict[str, NodeNow]) -> Iterator[Finding]:
                 if node not in found.get((path.peer, link.name, path.lost, path.passes), ()):
                     found.setdefault((node, link.name, path.lost, path.passes), []).append(path.peer)
     for (node, name, lost, passes), peers in found.items():
-        text = f"on link {name} packets of {lost} bytes do not get through between {node} and {', '.join(peers)}"
-        text += f", those of {passes} do"
+        text = f"link {name} drops packets of {lost} bytes between {node} and {', '.join(peers)}"
+        text += f" (an MTU of {passes} works)"
         advice = advise(f"Repair the network path, or set the MTU of the link's interfaces to {passes} on all nodes")
         has_one_name = all(any(link.name == name for link in each.all_links) for each in now.values())
         if now[node].ring is None and has_one_name and passes >= _IPV6_MTU_MIN and (device := name.split()[1:2]):
@@ -307,7 +317,7 @@ def _without_ipv6(now: dict[str, NodeNow]) -> Iterator[Finding]:
     names = ", ".join(dict.fromkeys(link.name for told in now.values() for link in told.ipv6_links or ()))
     for node, told in now.items():
         if names and told.ipv6_links is None:
-            text = f"the version on {node} knows only IPv4, so it is not on {names}"
+            text = f"{node} runs a version without IPv6 support, so it cannot use {names}"
             advice = advise(f"Keep an IPv4 link until {node} is upgraded")
             yield Finding.of(RISK, "machines.no-ipv6", text, remedy=advice, node=node)
 
@@ -328,7 +338,7 @@ def _cut_off(silent: set[tuple[str, str]]) -> str:
 def _disks(now: dict[str, NodeNow]) -> Iterator[Finding]:
     for node, told in now.items():
         if told.disk:
-            text = f"{node} can't keep changes of the configuration on its disk"
+            text = f"{node} cannot save configuration changes to disk"
             advice = advise("Free some space or remount the disk writable. Check its usage", "df", _STATE, on=node)
             yield Finding.of(WRONG, "machines.disk", text, told.disk, remedy=advice, node=node)
 
@@ -385,7 +395,9 @@ def _deaths(now: dict[str, NodeNow]) -> Iterator[Finding]:
         for death in told.deaths:
             ago = max(0, told.clock_ms // 1000 - death.at)
             if ago < REMEMBERED_S:
-                text = f"{death.process} on {node} ended {in_words(ago)} ago ({death.how}), and was started again"
+                text = (
+                    f"{death.process} on {node} exited unexpectedly {in_words(ago)} ago ({death.how}) and was restarted"
+                )
                 advice = advise("Read the node's log, and check whether memory ran out", "dmesg", on=node)
                 facts = {"id": death.process}
                 yield Finding.of(RISK, "machines.daemon-restarted", text, remedy=advice, node=node, facts=facts)
@@ -411,7 +423,7 @@ def refused_nodes(
             if sender.address in known
         }
         if why:
-            text = f"node {node} runs, but {', '.join(why)} refuse{'s' * (len(why) == 1)} what it sends"
+            text = f"node {node} is running, but {', '.join(why)} reject{'s' * (len(why) == 1)} its packets"
             # Assume that a majority has the correct key. Without a majority, either side may be wrong.
             if len(members) > len(missing):
                 instruction = f"Copy {_AUTHKEYS} from {members[0].node} to {node}, then restart the cluster software"
@@ -427,5 +439,5 @@ def refused_nodes(
 def _versions(now: dict[str, NodeNow]) -> Iterator[Finding]:
     versions = {node: told.version for node, told in now.items()}
     if len(set(versions.values())) > 1:
-        told = ", ".join(f"{node} has {version}" for node, version in versions.items())
+        told = ", ".join(f"{node} runs version {version}" for node, version in versions.items())
         yield Finding.of(RISK, "machines.versions-differ", told, remedy=advise("Finish the rolling upgrade"))

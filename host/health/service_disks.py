@@ -86,4 +86,4 @@ def _shortage(disk: os.statvfs_result) -> str:
     used = disk.f_blocks - disk.f_bfree
     if disk.f_blocks and used * 100 >= FULL_PERCENT * (used + disk.f_bavail):
         return f"is full ({disk.f_bavail * disk.f_frsize >> 20} MiB are free)"
-    return "can take no more files (no inode is free)" if disk.f_files and not disk.f_favail else ""
+    return "has no free inodes" if disk.f_files and not disk.f_favail else ""

@@ -134,7 +134,7 @@ def _ask(document: Document, node: str) -> list[Observation]:
     for line in output.out.splitlines():
         with suppress(msgspec.MsgspecError):
             seen.append(from_json(line, Observation))
-    why = (output.err.decode(errors="replace").strip().splitlines() or ["it took too long"])[-1]
+    why = (output.err.decode(errors="replace").strip().splitlines() or ["timed out"])[-1]
     return [*seen, _unseen(why)] if output.code else seen
 
 
@@ -265,8 +265,8 @@ def _used_elsewhere(resource: str, station: arp.Station) -> Finding | None:
     return Finding.of(
         WRONG,
         "surroundings.duplicate-address",
-        f"{station.ip} of {resource} on {{}} is used by another machine too ({other})",
-        "clients reach one or the other",
+        f"the virtual IP {station.ip} of {resource} on {{}} is also used by another machine ({other})",
+        "clients may reach the wrong machine",
         remedy=advise("Find that MAC address in the switch's table, and remove the IP address from its machine"),
         resources=(resource,),
     )
@@ -289,8 +289,12 @@ def _started_by_hand(
         resource = cluster.by_id.get(name)
         nodes = [each.name for each in resource.found.running_on] if resource is not None else [node.name]
         if node.name not in nodes:
-            beside = f"beside the cluster's own on {listed(nodes)}" if nodes else "and the cluster holds it for stopped"
-            summary = f"{name} runs on {{}} without the cluster, {beside}"
+            beside = (
+                f"in addition to the cluster's instance on {listed(nodes)}"
+                if nodes
+                else ("although the cluster considers it stopped")
+            )
+            summary = f"{name} is running on {{}} outside cluster control, {beside}"
             risk = "Two running copies can corrupt shared data."
             way = advise(
                 "Stop that copy by hand, or have the cluster restart the resource",

@@ -61,4 +61,4 @@ def corosync_start_errors(node: str) -> list[str]:
         errors = [error.at(ring_files.CONF)]
     except (OSError, RingUnusable) as error:
         errors = [str(error)]
-    return [f"Corosync could not start again on {node}: {text}" for text in errors]
+    return [f"Corosync would fail to restart on {node}: {text}" for text in errors]

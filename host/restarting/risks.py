@@ -12,7 +12,10 @@ from heartbeat.config.key_compatibility import ADVICE, key_conflicts
 from heartbeat.file_changes import FilesTaken, RingNow
 from manage.drill.votes import Votes
 
-_COLD_START = "undo the change, or make it on all nodes and run 'crm cluster stop --all; crm cluster start --all'"
+_COLD_START = (
+    "undo the change, or make it on all nodes and run 'crm cluster stop --all; crm cluster start --all', "
+    "which interrupts all services"
+)
 _RING_IDENTITY = ("totem.crypto_", "totem.secauth", "totem.cluster_name", "totem.transport", "totem.config_version")
 """A starting Corosync must agree with the running ones on these settings."""
 
@@ -50,7 +53,7 @@ def restart_risks(facts: ClusterFacts, nodes: Collection[str], *, with_corosync:
     for node in (name for name in nodes if name in facts.trials):
         trial = facts.trials[node]
         if not trial.ok and trial.now is not None:  # without `now`, the node merely did not answer
-            risks += (f"{node} could not start again: {problem}" for problem in trial.problems)
+            risks += (f"{node} would fail to restart: {problem}" for problem in trial.problems)
         risks += trial.restart_risks if is_cold_start else file_risks(facts.trials, node)
         if with_corosync and node in rings:
             risks += _corosync_risks(rings, node, is_cold_start=is_cold_start)
@@ -85,7 +88,7 @@ def file_risks(trials: Mapping[str, FilesTaken], node: str) -> Iterator[str]:
         if peer == node or not (new and running):
             continue
         if _stream_ports(new).isdisjoint(_stream_ports(running)):
-            yield f"{node} would use another TCP port than {peer}, and could not connect to it: {_COLD_START}"
+            yield f"{node} would use a different TCP port from {peer} and could not connect to it: {_COLD_START}"
         if "deadtime" in new and (_beats_too_slowly(new, running) or _beats_too_slowly(running, new)):
             yield f"keepalive and deadtime in ha.cf on {node} would make it lose contact with {peer}: {_COLD_START}"
 
@@ -101,7 +104,7 @@ def _beats_too_slowly(sender: Mapping[str, str], receiver: Mapping[str, str]) ->
 def _corosync_risks(rings: Mapping[str, RingNow], node: str, *, is_cold_start: bool) -> Iterator[str]:
     ring = rings[node]
     if not ring.conf:
-        yield f"Corosync could not start again on {node}: {ring.trouble}"
+        yield f"Corosync would fail to restart on {node}: {ring.trouble}"
         return
     if ring.is_encrypted and (others := [name for name, each in rings.items() if each.conf and each.key != ring.key]):
         yield f"Corosync's key file differs between {node} and {', '.join(others)}: run 'crm cluster rotate-key'"
