@@ -1,10 +1,11 @@
-"""A new authority for remote machines, while everything goes on.
+"""Replaces the certificate authority (CA) for remote nodes without downtime.
 
-Three changes, each made everywhere before the next: the machines trust it too, the members get its certificate, the
-machines trust it alone. So all machines obey all members at any moment; wherever this ends, doing it again finishes it.
+There are three steps, each completed everywhere before the next. The remote nodes add the new CA, the members switch to
+a certificate from it, and the remote nodes drop the old CA. Every remote node therefore trusts every member throughout,
+and repeating an interrupted rotation completes it.
 
-Machines keep their own certificates, and members the earlier authorities by which to verify them. Those keys are of no
-use to whoever has them: a machine is known by its fingerprint.
+Remote nodes keep their own certificates, and members keep the old CAs to verify them. An old CA key cannot be used to
+impersonate a remote node, because each is identified by its certificate's fingerprint.
 """
 
 from __future__ import annotations
@@ -32,14 +33,17 @@ AT_ONCE = 32
 
 @dataclass(frozen=True, slots=True)
 class LeftOut:
-    """Who has only the old authority."""
+    """The members and remote nodes that were skipped and still have only the old CA."""
 
     members: list[str]
     machines: list[str]
 
 
 def rotate_authority(config: Path, backend: Backend, tell: Callable[[str], None], *, force: bool) -> LeftOut:
-    """`force`: go on without members that are off and machines that don't answer. Raises Failure, ClientError."""
+    """Rotate the CA.
+
+    With `force`, skip offline members and unreachable remote nodes. Raises Failure and ClientError.
+    """
     document, state = backend.parsed(), backend.client().state()
     machines = joined_machines(document)
     if not machines:
@@ -77,7 +81,7 @@ def _lines(troubles: dict[str, str]) -> tuple[str, ...]:
 
 
 def _say_to_all(config: Path, machines: list[JoinedMachine], message: Knock | Trust) -> dict[str, str]:
-    """Why not, by the name of each that has not taken it."""
+    """Send a message to all given remote nodes. Return an error message for each node that failed."""
     try:
         context = member_context(config)
     except UnusableFile as error:

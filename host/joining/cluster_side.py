@@ -1,4 +1,4 @@
-"""The cluster that a new node is to join, as the inviting member sees and changes it."""
+"""The checks and cluster changes that the inviting node performs to add a member."""
 
 from __future__ import annotations
 
@@ -40,16 +40,16 @@ SETTLE_S_MAX = 30.0
 
 
 class ClusterSide:
-    """Asks this node's daemons, over a connection of its own. Methods raise Failure or ClientError."""
+    """Queries and changes the cluster during a join, over its own connection. Methods raise Failure or ClientError."""
 
     def __init__(self, directories: NodeDirectories) -> None:
         self._directories = directories
         self._backend = LiveBackend()
         self._enlisted: dict[str, tuple[str, ...]] = {}
-        """The addresses of the nodes that the members were told of."""
+        """The unicast addresses of the nodes that `enlist` has added."""
 
     def welcome(self, new: Machine, marker: bytes) -> Welcome:
-        """What a new machine is told first, with what is wrong with it as seen from here."""
+        """Return the first reply to a new machine, including the problems that the inviting node has found with it."""
         trials = self.settled_members()
         copy, members = read_copy(self._backend), self._backend.client().state().members
         if new.name in members:
@@ -111,14 +111,14 @@ class ClusterSide:
             root = corosync_here.read_root()
             yield from on_corosync.about_cluster(root, new.name, has_device=has_device)
             if on_corosync.is_listed_at(root, new.name, own):
-                return  # what is heard is its own Corosync, which it stops
+                return  # Any heartbeats come from the machine's own Corosync, which the join stops.
         heard = [link.name for link in ask_status(self._directories).links if new.name in link.peers_heard]
         if heard:
             text = f"another machine called {new.name} is heard ({', '.join(heard)})"
             yield Finding(text, "switch it off, or stop the cluster on it: 'crm cluster stop'")
 
     def links(self) -> list[LinkOffer]:
-        """The cluster's links, as this node has them."""
+        """Return the cluster's links, with this node's interfaces and addresses."""
         config = self._config()
         if config.engine == "corosync":
             port = config.streamport or config.udpport
@@ -141,12 +141,12 @@ class ClusterSide:
         return result.config
 
     def files(self) -> tuple[File, ...]:
-        """What a new node starts with; its ha.cf still has this node's names of interfaces."""
+        """Return the files for a new node. The ha.cf still contains the inviting node's interface names."""
         ha_cf = File("config", HA_CF, (self._directories.config / HA_CF).read_bytes(), 0o644)
         return (*shared_files(self._directories), ha_cf, *(on_corosync.shared_files() if self._is_on_corosync else ()))
 
     def bury(self, name: str) -> None:
-        """Somebody has said that the old machine of this name is off for good: nothing waits for its fencing then."""
+        """Mark an unclean node as fenced, after the administrator has confirmed that its old machine is powered off."""
         if any(node.name == name and node.unclean for node in read_status(self._backend.parsed()).nodes):
             try:
                 self._backend.client().confirm_fenced(name)
@@ -158,7 +158,7 @@ class ClusterSide:
     ) -> None:
         """Add the node and its addresses to the files of all members. With `trial`, only check that this can work."""
         if self._is_on_corosync:
-            document = self._backend.parsed()  # which may still know a node that has left
+            document = self._backend.parsed()  # The CIB may still have the ID of a node that left.
             wanted_id = node_number(known_node_id(document, name) or "") or highest_node_number(document) + 1
             rollout = Rollout(self._backend.client(), force=force)
             on_corosync.enlist(rollout, name, [address for _, address in addresses], wanted_id, trial=trial)
@@ -168,7 +168,7 @@ class ClusterSide:
         self._change(AddNode(name, single), trial=trial)
 
     def strike(self, name: str) -> None:
-        """All members forget the node, as soon as it is gone: while it comes and goes they are not all to be asked."""
+        """Remove a node from the files of all members after a failed join. Retry while the membership is changing."""
         until = time.monotonic() + GONE_S_MAX
         while True:
             try:
@@ -191,25 +191,25 @@ class ClusterSide:
             raise Failure(exit_codes.ERROR, "not every member can update its ha.cf:", problems)
 
     def is_member(self, name: str) -> bool:
-        """Whether the node is in the view."""
+        """Return whether a node is in the current membership."""
         return name in self._backend.client().state().members
 
     def give_vote(self, name: str) -> None:
-        """From now on the node counts, and may run something."""
+        """Add a node to the CIB, so that it counts towards quorum and can run resources."""
         if name not in read_copy(self._backend).node_names():
             wanted_id = dict(self._backend.client().state().node_ids).get(name, "")
             edit(self._backend, partial(add_node, name=name, wanted_id=str(wanted_id)))
 
 
 def _addresses(name: str, here: Machine) -> tuple[str, ...]:
-    """Of a member. Many machines have their own name on the loopback, where it is of no use to others."""
+    """Return a member's addresses, excluding the loopback addresses to which a host's own name often resolves."""
     if name == here.name:
         return tuple(interface.address for interface in here.interfaces)
     return tuple(address for address in addresses_of(name) if not is_loopback(address))
 
 
 def ask_status(directories: NodeDirectories) -> Status:
-    """What `heartbeat status` tells. Raises Failure."""
+    """Query the status of the local heartbeat daemon. Raises Failure."""
     try:
         with BlockingConnection(directories.heartbeat_socket) as connection:
             connection.send(msgspec.msgpack.encode(StatusQuery()))

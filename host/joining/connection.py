@@ -1,6 +1,7 @@
-"""The connection between a new machine and the inviting node: TLS with a certificate that was made for one invitation.
+"""The TLS connection between a new machine and the inviting node.
 
-No CA vouches for it: the token has its fingerprint, and the new machine compares that before it says anything.
+Each invitation has its own certificate. The join token contains its fingerprint, which the new machine verifies before
+it sends any data.
 """
 
 from __future__ import annotations
@@ -30,11 +31,11 @@ _decode_from_inviting: Callable[[bytes], FromInviting] = msgpack_decoder(FromInv
 
 
 class NotTrusted(Exception):
-    """Who answers is not who printed the token."""
+    """The server's certificate does not match the join token."""
 
 
 class RefusedThere(Exception):
-    """The inviting node ended it; the text says why."""
+    """The inviting node rejected the join. The message gives the reason."""
 
 
 class BusyThere(RefusedThere):
@@ -50,16 +51,16 @@ class JoinConnection:
         self.address = plain(connected.getpeername()[0])
 
     def hear(self, timeout_s: float) -> FromNew:
-        """What the new machine says next. Raises OSError, and ValueError for what is no such message."""
+        """Receive the new machine's next message. Raises OSError, or ValueError for an invalid message."""
         self._frames.set_timeout(timeout_s)
         return _decode_from_new(self._frames.receive())
 
     def answer(self, message: FromInviting) -> None:
-        """Raises OSError."""
+        """Send a reply to the new machine. Raises OSError."""
         self._frames.send(_encode(message))
 
     def has_left(self, wait_s: float) -> bool:
-        """Whether it closed the connection, or broke in, while it has to wait for an answer."""
+        """Wait up to `wait_s`, and return whether the new machine disconnected or sent unexpected data."""
         return bool(select.select([self._socket], [], [], wait_s)[0])
 
 
@@ -70,19 +71,19 @@ class Host:
         self._frames = FramedSocket(connected, FILES_BYTES_MAX)
         address, _, *of_ipv6 = connected.getpeername()
         self.address = on_device(address, socket.if_indextoname(of_ipv6[1])) if any(of_ipv6[1:]) else str(address)
-        """The inviting node's, with its zone if it has one."""
+        """The inviting node's address, including its IPv6 zone if there is one."""
 
     def ask(self, message: FromNew, kind: type[Answer], timeout_s: float = ANSWER_S) -> Answer:
-        """Say something, and return what is answered. Raises as `receive`."""
+        """Send a request and return the reply. Raises the same exceptions as `receive`."""
         self.send(message)
         return self.receive(kind, timeout_s)
 
     def send(self, message: FromNew) -> None:
-        """Raises OSError."""
+        """Send a message to the inviting node. Raises OSError."""
         self._frames.send(_encode(message))
 
     def receive(self, kind: type[Answer], timeout_s: float = ANSWER_S) -> Answer:
-        """What the inviting node says. Raises RefusedThere, OSError, and ValueError for what is no such answer."""
+        """Receive a reply of the given type. Raises `RefusedThere`, OSError, or ValueError for an invalid message."""
         self._frames.set_timeout(timeout_s)
         answer = _decode_from_inviting(self._frames.receive())
         if isinstance(answer, Refused):
@@ -101,7 +102,7 @@ class Host:
 
 
 def server_side(name: str) -> tuple[ssl.SSLContext, bytes]:
-    """What one invitation is answered with, and the fingerprint for its token. The key is in no file."""
+    """Create the TLS context and certificate fingerprint for an invitation. The key is never written to disk."""
     pem = issue(*make_ca("Pacekeeper invitation"), name, server=True)
     held = os.memfd_create("certificate")
     try:
@@ -116,10 +117,10 @@ def server_side(name: str) -> tuple[ssl.SSLContext, bytes]:
 
 
 def connect(address: str, port: int, token: JoinToken) -> Host:
-    """Reach the node that printed the token. Raises OSError, and NotTrusted before anything is sent to another one."""
+    """Connect to the node that issued a token. Raises OSError, or NotTrusted if its certificate does not match."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # the fingerprint says more than any CA
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # The fingerprint is checked below.
     bare = socket.create_connection((address, port), CONNECT_S)
     try:
         secured = context.wrap_socket(bare)

@@ -1,4 +1,4 @@
-"""Beginning a cluster on this machine: its files, its start, and the wait until it works."""
+"""Creates and starts a new one-node cluster on this machine."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _LOOK_S = 0.1
 
 
 def begin(backend: Backend, entrance: JoinFiles, links: Sequence[Interface], name: str, engine: Engine) -> None:
-    """Let a cluster run here, with this node alone. Where that fails, this machine is as before. Raises Failure."""
+    """Create a one-node cluster and wait until it runs. On error, undo all changes and raise Failure."""
     files = first_files(links, name, engine)
     if engine == "corosync":
         processes.stop()
@@ -40,7 +40,7 @@ def begin(backend: Backend, entrance: JoinFiles, links: Sequence[Interface], nam
 
 
 def first_files(links: Sequence[Interface], name: str, engine: Engine) -> list[File]:
-    """With new keys."""
+    """Return the configuration files of a new cluster, with newly generated keys."""
     is_own = engine == "heartbeat"
     ha_cf = new_cluster.ha_cf(os.uname().nodename, links) if is_own else new_cluster.ha_cf_on_corosync()
     return [
@@ -51,12 +51,12 @@ def first_files(links: Sequence[Interface], name: str, engine: Engine) -> list[F
 
 
 def _settings(name: str) -> tuple[str, ...]:
-    """What a new cluster has, as with crmsh and pcs: no service is moved, and so stopped, only to even out load."""
+    """Return the initial configuration. As with crmsh and pcs, stickiness prevents moves that only balance load."""
     return f'property cluster-name="{name}"', "rsc_defaults resource-stickiness=1"
 
 
 def _wait_until_it_runs(backend: Backend) -> None:
-    """Until there is a DC that may decide."""
+    """Wait until there is a DC with quorum. Raises Failure on timeout."""
     until = time.monotonic() + RUNS_S_MAX
     while True:
         why = "there is no DC with quorum"

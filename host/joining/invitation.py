@@ -1,4 +1,4 @@
-"""Who may come in with a token: one node, once, within its time. Pure."""
+"""The state of a join invitation, which admits one node before it expires. It performs no I/O."""
 
 from __future__ import annotations
 
@@ -7,22 +7,23 @@ import math
 from typing import Literal
 
 Kind = Literal["member", "remote", "guest"]
-"""What a machine is invited to become."""
+"""The type of node that a machine is invited to become."""
 TRIES = 5
-"""So many wrong secrets end an invitation. None is guessed in a million years; whoever tries is to be seen."""
+"""The number of wrong secrets that cancels an invitation. Guessing is infeasible, but attempts should be noticed."""
 
 
 class Invitation:
-    """One token, from its making to its end.
+    """Tracks the validity and use of one join token.
 
-    The secret counts as used when the node is a member, not when it is shown: a join that was interrupted can be begun
-    again. But from the first moment at which the members learned of a node, no other name may come with it.
+    The token is consumed only when the node has become a member, so that an interrupted join can be repeated. Once a
+    node has been announced to the members, the token is valid only for that node's name.
     """
 
     def __init__(self, secret: bytes, until: float, name: str = "", kind: Kind = "member") -> None:
-        """`name`: the only node that may come; empty: any. `until`: the last moment, in seconds of any clock.
+        """Create an invitation that expires at `until`, in seconds on the caller's clock.
 
-        A machine that only runs services is given the name, whatever it calls itself.
+        For a member, `name` restricts the token to that host name unless it is empty. A remote or guest node is
+        assigned `name` regardless of its host name.
         """
         self.kind = kind
         self._secret = secret
@@ -31,12 +32,12 @@ class Invitation:
         self.remote_name = "" if kind == "member" else name
         self._tries = TRIES
         self._inside = ""
-        """Who is being let in at the moment."""
+        """The name of the machine that is currently joining."""
         self.joined = ""
         """The node that has become a member."""
 
     def knock(self, secret: bytes, name: str, now: float) -> str:
-        """Somebody shows a secret: empty where he may come in, else the reason that he is told."""
+        """Validate a join attempt. Return an empty string if it may proceed, or else the reason for rejecting it."""
         if not hmac.compare_digest(secret, self._secret):
             self._tries = max(0, self._tries - 1)
             return "the token is wrong, or was for another invitation: 'crm cluster add' makes a new one"
@@ -52,23 +53,23 @@ class Invitation:
         return ""
 
     def admit(self) -> None:
-        """The members are about to learn of the node that is inside."""
+        """Bind the token to the joining node, before that node is announced to the members."""
         assert self._inside, "somebody is inside"
         self._name = self._inside
 
     def left(self, is_member: bool) -> None:
-        """The node that was inside is gone, or is done."""
+        """Record the end of the current join attempt, and consume the token if it succeeded."""
         assert self._inside, "somebody was inside"
         if is_member:
             self.joined = self._inside
         self._inside = ""
 
     def withdraw(self) -> None:
-        """Nobody is to come any more; who is inside may go on."""
+        """Reject further attempts. A join that is in progress may finish."""
         self._until = -math.inf
 
     def ended(self, now: float) -> str:
-        """Why nobody can come in any more; empty while somebody can, or is inside."""
+        """Return why the invitation has ended, or an empty string while it is valid or a join is in progress."""
         if self._inside:
             return ""
         if self.joined:

@@ -1,4 +1,4 @@
-"""Opening the gate for a new node, and closing gates that are open."""
+"""Starts and stops the background processes that wait for invited nodes."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ VALID_MIN_MAX = 24 * 60
 
 
 def invite(address: str, minutes: int, name: str = "", kind: Kind = "member") -> str:
-    """Let one node in for so long, or the one that is named; returns what is to be typed there. Raises Failure."""
+    """Create an invitation that is valid for `minutes`, and return the command for the new node. Raises Failure."""
     gate = subprocess.Popen(
         [*own_command("crmsh.tools.join_gate"), str(minutes * 60), *([name, kind] if name else [])],
         cwd="/",
@@ -38,14 +38,14 @@ def invite(address: str, minutes: int, name: str = "", kind: Kind = "member") ->
         said = gate.stdout.readline().split()
         if len(said) != 2:
             raise Failure(exit_codes.ERROR, "nobody can be let in", tuple(gate.stderr.read().splitlines()))
-    gate.returncode = 0  # it goes on without us: nobody is to wait for it
+    gate.returncode = 0  # The process is detached, so Popen must not wait for it.
     port, token = said
     place = address if int(port) == PORT_DEFAULT else with_port(address, int(port))
     return f"crm cluster join {shlex.quote(place)} {token}"
 
 
 def withdraw(directories: NodeDirectories) -> int:
-    """End all invitations of this node; returns how many there were."""
+    """Withdraw all open invitations of this node, and return their number."""
     gates = open_gates(directories)
     for pid in gates:
         with contextlib.suppress(ProcessLookupError):

@@ -1,4 +1,4 @@
-"""What must be right between a new machine and a cluster, as findings. Pure: what was asked and measured comes in."""
+"""The preflight checks for adding a machine to a cluster. They evaluate collected data and perform no I/O."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from ipc.distribution import this_family
 from manage.ground.durations import in_words
 
 CLOCKS_MS_MAX = 2000
-"""Further apart, a reader of two logs is misled, and failures expire when they should not."""
+"""The maximum clock difference. A larger one makes logs hard to correlate and can expire failures too early."""
 
 
 def about_name(name: str) -> Iterator[Finding]:
-    """A name that no node can have."""
+    """Report a host name that is not a valid node name."""
     rename = "hostnamectl set-hostname NAME"
     if name.partition(".")[0] in ("localhost", "(none)", ""):
         yield Finding(f"this machine is called '{name}', which every machine calls itself", rename)
@@ -29,9 +29,9 @@ def about_name(name: str) -> Iterator[Finding]:
 
 
 def about_resolving(where: str, name: str, found: Sequence[str], own: Sequence[str]) -> Iterator[Finding]:
-    """What a node's name leads to on another one. `own`: the addresses that the node has.
+    """Report a node name that resolves on the node `where` to none of the named node's `own` addresses.
 
-    Of a family in which it has none, or only link-local ones, nothing is known.
+    An address family is ignored if the node has no address in it, or only link-local ones.
     """
     lasting = [address for address in own if not is_link_local(address)]
     found = [address for address in found if is_ipv6(address) in map(is_ipv6, lasting)]
@@ -41,14 +41,14 @@ def about_resolving(where: str, name: str, found: Sequence[str], own: Sequence[s
 
 
 def about_versions(new: Machine, old: Machine) -> Iterator[Finding]:
-    """Two versions form one cluster, but only for the time of an upgrade."""
+    """Warn about different versions, which are compatible but should be mixed only during a rolling upgrade."""
     if new.version != old.version:
         text = f"{new.name} has version {new.version}, {old.name} has {old.version}: they work together"
         yield Finding(text, "install the newer one on both when there is time", refuses=False)
 
 
 def about_clocks(new: Machine, old: Machine, travelled_ms: int) -> Iterator[Finding]:
-    """`travelled_ms`: how long question and answer were on their way; so much the difference may be wrong."""
+    """Report a clock difference. `travelled_ms` is the round-trip time, which bounds the measurement error."""
     apart = abs(new.clock_ms + travelled_ms // 2 - old.clock_ms)
     if apart - travelled_ms > CLOCKS_MS_MAX:
         text = f"the clocks of {new.name} and {old.name} differ by {in_words(round(apart / 1000))}"
@@ -73,7 +73,7 @@ def about_paths(
     at_old: Sequence[Heard],
     mtus: Sequence[int],
 ) -> Iterator[Finding]:
-    """What did not get through. `mtus`: of the new machine's interfaces."""
+    """Report the UDP, TCP and MTU problems that the link test found. `mtus` are the new machine's interface MTUs."""
     for link, here, there, mtu in zip(links, at_new, at_old, mtus, strict=True):
         place = f"{link.kind} {link.device} of {old} ({link.address})"
         opened = f"UDP and TCP port {link.port}" if link.port == link.stream_port else f"UDP port {link.port}"
@@ -95,5 +95,5 @@ def about_paths(
 
 
 def same_but_for_case(known: Sequence[str], name: str) -> str:
-    """A known node whose name differs in upper and lower case alone; empty where there is none."""
+    """Return the known name that differs from `name` only in case, or an empty string."""
     return next((each for each in known if each != name and each.lower() == name.lower()), "")

@@ -1,4 +1,4 @@
-"""The new machine's side: what is right between it and the cluster, and then becoming a member."""
+"""The new machine's side of a join: it runs the preflight checks and then becomes a member."""
 
 from __future__ import annotations
 
@@ -49,16 +49,16 @@ _GRACE_S = 30.0
 
 
 class JoinFindings(Struct, frozen=True):
-    """What is known before anything is changed."""
+    """The results of the preflight checks for a join."""
 
     welcome: Welcome
     findings: tuple[Finding, ...]
     interfaces: tuple[Interface, ...]
-    """This machine's, for each link of the cluster."""
+    """The local interface for each link of the cluster."""
 
 
 def examine(host: Host, token: JoinToken, tell: Callable[[str], None]) -> JoinFindings:
-    """Show the secret, and compare the two machines. Raises RefusedThere, Failure, OSError, ValueError."""
+    """Present the token and run the preflight checks. Raises `RefusedThere`, Failure, OSError and ValueError."""
     announced = ""
     while True:
         here, begun = this_machine(), time.monotonic()
@@ -79,7 +79,7 @@ def examine(host: Host, token: JoinToken, tell: Callable[[str], None]) -> JoinFi
 
 
 def _interfaces(here: Machine, welcome: Welcome, reached: str) -> tuple[Interface, ...]:
-    """Those by which this machine reaches the links. Raises Failure where it does not reach one: nothing helps then."""
+    """Return the local interface for each cluster link. Raises Failure if one is missing, even for a forced join."""
     if not welcome.links:
         raise Failure(exit_codes.CONFIG, f"{welcome.machine.name} has no link that is up: 'heartbeat status' there")
     zones = {without_zone(reached): zone_of(reached)}
@@ -120,7 +120,7 @@ def _try_paths(host: Host, here: Machine, welcome: Welcome, interfaces: tuple[In
 def join_as_member(
     host: Host, examined: JoinFindings, entrance: JoinFiles, tell: Callable[[str], None], *, replaces: bool, force: bool
 ) -> None:
-    """Become a member. Where that fails, this machine is as before. Raises as `examine`."""
+    """Install the cluster's files and start this node. On error, undo all changes and raise as `examine` does."""
     interfaces = examined.interfaces
     devices = {link.device: own.device for link, own in zip(examined.welcome.links, interfaces, strict=True)}
     admitted = host.ask(LetIn(tuple(own.address for own in interfaces), replaces, force), Admitted)
@@ -140,7 +140,7 @@ def join_as_member(
 
 
 def has_joined(backend: Backend, name: str) -> bool:
-    """Whether this machine is a member with a vote."""
+    """Return whether a node is both an online member and configured in the CIB."""
     try:
         return name in backend.client().state().members and name in read_copy(backend).node_names()
     except (BackendError, ClientError):
@@ -148,7 +148,7 @@ def has_joined(backend: Backend, name: str) -> bool:
 
 
 def leave_no_trace(entrance: JoinFiles) -> None:
-    """Take back a join that failed, or that was killed earlier. Raises Failure."""
+    """Stop the daemons and restore the previous files after a failed or interrupted join. Raises Failure."""
     directories = NodeDirectories.from_environment()
     if is_remote_machine(directories.config):
         remote_service.stop(directories)

@@ -1,4 +1,4 @@
-"""The new machine's side where it is to be a remote node."""
+"""The new machine's side of joining a cluster as a remote node."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ipc.directories import NodeDirectories
 
 
 def join_as_remote(host: Host, offer: RemoteOffer, entrance: JoinFiles, tell: Callable[[str], None]) -> None:
-    """Take the certificate and answer with it. Where that fails, this machine is as before. Raises as `examine`."""
+    """Install the issued certificate and start the remote daemon. On error, undo all changes and re-raise."""
     directories = NodeDirectories.from_environment()
     ran_before = bool(remote_service.process(directories))
     if ran_before:

@@ -1,4 +1,4 @@
-"""Which address of a new node belongs to which link of the cluster, and its ha.cf. Pure."""
+"""Matches a new node's interfaces to the cluster's links, and adapts ha.cf to them. It performs no I/O."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ _ZONE = re.compile(r"(?<!\w)(fe[89ab][0-9a-f]:[0-9a-f:]+%)([^\s,#]+)", re.IGNORE
 def offers(
     config: HaConfig, interfaces: Sequence[Interface], ipv6: Mapping[Link, str] | None = None
 ) -> list[LinkOffer]:
-    """The links that a new node gets, too; those of one device and family to several peers are one.
+    """Return the links to offer to a new node, merging the ucast lines of each interface and address family.
 
-    `ipv6`: this node's address on each link that is of that family.
+    `ipv6` gives the local address of each IPv6 link.
     """
     found: dict[tuple[str, str, str, int, str], LinkOffer] = {}
     for link in config.links:
@@ -29,7 +29,7 @@ def offers(
             (each for each in there if (not is_ipv6(each.address) if own is None else each.address == own)), None
         )
         if here is None:
-            continue  # it is down: nobody can be told about it
+            continue  # The link is down and cannot be offered.
         streams = config.streamport or link.port
         known = (here.device, here.address, here.prefix, here.mtu, link.port, streams)
         match link:
@@ -44,10 +44,10 @@ def offers(
 
 
 def interface_for(link: LinkOffer, interfaces: Sequence[Interface], source: str, zone: str) -> Interface | None:
-    """By which a new machine is on a link; None where it has none.
+    """Return the new machine's interface for a link, or None if it has none.
 
-    `source`: from which address it would send there. With IPv6 that may be one that is here for a day.
-    `zone`: on which interface it has reached this very address, if that is link-local; all have that network.
+    `source` is the source address that routing selects, which may be a temporary IPv6 address. For a link-local
+    address, `zone` is the interface on which it was reached, since all interfaces share that network.
     """
     if is_link_local(link.address):
         local = [each for each in interfaces if is_link_local(each.address)]
@@ -60,8 +60,10 @@ def interface_for(link: LinkOffer, interfaces: Sequence[Interface], source: str,
 
 
 def networks(interfaces: Sequence[Interface]) -> list[Interface]:
-    """Where a cluster begins unless somebody says otherwise, one for each device: those of IPv4; on a machine without
-    any those of IPv6, and link-local ones last."""
+    """Return the default link addresses for a new cluster, one per interface.
+
+    Use IPv4 if the machine has any IPv4 address, otherwise IPv6, and link-local addresses only as a last resort.
+    """
 
     def rank(interface: Interface) -> int:
         return is_ipv6(interface.address) + is_link_local(interface.address)
@@ -75,7 +77,7 @@ def networks(interfaces: Sequence[Interface]) -> list[Interface]:
 
 
 def translated(ha_cf: str, devices: Mapping[str, str]) -> str:
-    """The file with a new machine's names of interfaces in the place of the inviting node's."""
+    """Return ha.cf with its interface names replaced according to `devices`."""
     return "".join(_translated(line, devices) for line in re.split(r"(?<=\n)", ha_cf))
 
 
@@ -84,7 +86,7 @@ def _translated(line: str, devices: Mapping[str, str]) -> str:
     found = _DEVICES_AFTER.match(line)
     if found is None:
         return line
-    # Behind bcast stand devices alone, behind the others one device and then what is no device.
+    # All arguments of bcast are interfaces. For the other directives, only the first is.
     count = 0 if found[2].lower() in ("bcast", "udp") else 1
     values = re.sub(r"\S+", lambda word: devices.get(word[0], word[0]), found[3], count=count)
     return found[1] + values + line[found.end() :]

@@ -1,4 +1,4 @@
-"""Waiting for one new node, on a member: the port, and who comes to it."""
+"""The TCP server on a member that waits for an invited node to join."""
 
 from __future__ import annotations
 
@@ -30,15 +30,15 @@ from manage.backend import LiveBackend
 from manage.ground.failure import Failure, in_words
 
 PORTS = 16
-"""So many invitations can be open at a time, each on a port of its own."""
+"""The maximum number of open invitations. Each uses its own port."""
 KNOCK_S = 10.0
-"""Until the first message is there."""
+"""The timeout for a client's first message."""
 STRANGERS_MAX = 16
 NOTES = "invitations"
 
 
 class JoinListener:
-    """One invitation, and who comes with it."""
+    """Accepts and handles the connections for one invitation."""
 
     def __init__(self, directories: NodeDirectories, invitation: Invitation, context: ssl.SSLContext) -> None:
         self._directories = directories
@@ -48,13 +48,13 @@ class JoinListener:
         self._strangers = threading.Semaphore(STRANGERS_MAX)
 
     def run(self, listener: socket.socket) -> str:
-        """Let nodes in until nobody can come any more; returns why."""
+        """Accept connections until the invitation ends, and return the reason why it ended."""
         listener.settimeout(1.0)
         while not (reason := self._ended()):
             try:
                 accepted, _ = listener.accept()
             except OSError:
-                continue  # nobody came, or he is gone already
+                continue  # Timeout, or the client has already disconnected.
             if self._strangers.acquire(blocking=False):
                 threading.Thread(target=self._receive, args=(accepted,), daemon=True).start()
             else:
@@ -128,7 +128,7 @@ class JoinListener:
 def hold_open(
     directories: NodeDirectories, seconds: float, name: str, tell: Callable[[int, str], None], kind: Kind = "member"
 ) -> None:
-    """Wait so long for a node, or for the one that is named. `tell` hears port and token. Raises Failure."""
+    """Create an invitation and serve it for up to `seconds`. `tell` receives the port and token. Raises Failure."""
     syslog.openlog("pacekeeper-join", syslog.LOG_PID, syslog.LOG_DAEMON)
     context, fingerprint = server_side(os.uname().nodename)
     secret = os.urandom(SECRET_BYTES)
@@ -142,7 +142,7 @@ def hold_open(
 
 
 def _listen() -> socket.socket:
-    """Raises Failure."""
+    """Listen on the first free invitation port. Raises Failure if there is none."""
     for port in range(PORT_DEFAULT, PORT_DEFAULT + PORTS):
         with contextlib.suppress(OSError):
             if socket.has_dualstack_ipv6():
@@ -154,7 +154,7 @@ def _listen() -> socket.socket:
 
 @contextlib.contextmanager
 def _noted(directories: NodeDirectories, port: int) -> Iterator[None]:
-    """Let `open_gates` find this process; the lock on the file says that it still runs."""
+    """Hold a locked PID file, by which `open_gates` finds this process while it is running."""
     path = directories.run / NOTES / str(port)
     make_directory(path.parent, 0o700)
     with path.open("w") as note:
@@ -168,7 +168,7 @@ def _noted(directories: NodeDirectories, port: int) -> Iterator[None]:
 
 
 def open_gates(directories: NodeDirectories) -> list[int]:
-    """The processes that wait for new nodes."""
+    """Return the PIDs of the processes that serve open invitations."""
     found = []
     for path in sorted((directories.run / NOTES).glob("*")):
         with contextlib.suppress(OSError, ValueError), path.open() as note:

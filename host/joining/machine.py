@@ -1,4 +1,4 @@
-"""What this machine is: its name, its networks, and whatever on it would be in a cluster's way."""
+"""Collects this machine's name and network interfaces, and detects conflicting cluster software."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ _ADDRESS, _MASK, _MTU, _FLAGS = 0x8915, 0x891B, 0x8921, 0x8913
 """SIOCGIFADDR, SIOCGIFNETMASK, SIOCGIFMTU, SIOCGIFFLAGS. Source: netdevice(7)."""
 _UP, _LOOPBACK = 0x1, 0x8
 _OTHERS = {"corosync": "corosync", "pacemakerd": "pacemaker", "heartbeat": "heartbeat"}
-"""Process -> the service that starts it. Of our own the process is called after Python."""
+"""The service name for each conflicting process name. Pacekeeper's own processes are named after Python."""
 
 
 def this_machine() -> Machine:
-    """What is told to the other side."""
+    """Return the description of this machine that is sent to the peer during a join."""
     now_ms = time.time_ns() // 1_000_000
     of_corosync = tuple(filter(real_program, ("corosync", "corosync-qdevice")))
     here = (os.uname().nodename, VERSION, now_ms, tuple(interfaces()))
@@ -34,7 +34,7 @@ def this_machine() -> Machine:
 
 
 def interfaces() -> Iterator[Interface]:
-    """Those that are up, without the loopback: with their IPv4 addresses, then with each lasting one of IPv6."""
+    """Yield the addresses of the active non-loopback interfaces: first IPv4, then non-temporary IPv6."""
     yield from _with_ipv4()
     lasting = [each for each in ipv6_addresses() if each.is_usable and not each.is_temporary]
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as asked:
@@ -45,7 +45,7 @@ def interfaces() -> Iterator[Interface]:
                 (flags,) = struct.unpack_from("=H", _ask(asked, each.device, _FLAGS))
                 mtu = mtu_of(each.device, socket.AF_INET6)
             except OSError:
-                continue  # it is gone
+                continue  # The interface has been removed.
             if flags & _UP and not flags & _LOOPBACK:
                 yield Interface(each.device, each.address, each.prefix, mtu)
 
@@ -58,18 +58,18 @@ def _with_ipv4() -> Iterator[Interface]:
                 address, mask = (socket.inet_ntoa(_ask(asked, device, code)[4:8]) for code in (_ADDRESS, _MASK))
                 (mtu,) = struct.unpack_from("=i", _ask(asked, device, _MTU))
             except OSError:
-                continue  # it has no address, or is gone
+                continue  # The interface has no IPv4 address or has been removed.
             if flags & _UP and not flags & _LOOPBACK:
                 yield Interface(device, address, ip_interface(f"{address}/{mask}").network.prefixlen, mtu)
 
 
 def _ask(asked: socket.socket, device: str, code: int) -> bytes:
-    """The value behind the name in the kernel's answer. Raises OSError."""
+    """Run an interface ioctl and return the part of the ifreq structure after the name. Raises OSError."""
     return fcntl.ioctl(asked, code, struct.pack("40s", device.encode()[:15]))[16:]
 
 
 def addresses_of(name: str) -> tuple[str, ...]:
-    """The addresses that a name has here, those of IPv4 first; none where it has none."""
+    """Resolve a host name, with IPv4 addresses first. Return an empty tuple if it does not resolve."""
     try:
         return tuple(look_up(name))
     except (OSError, UnicodeError):
@@ -79,7 +79,7 @@ def addresses_of(name: str) -> tuple[str, ...]:
 def other_software(
     root: Path = Path("/"), *, but_corosync: bool = False, only_running: bool = False
 ) -> Iterator[Finding]:
-    """Other cluster software on this machine, which would fight for the same resources."""
+    """Report other cluster software that is running or enabled, since it could start the same resources."""
     running = sorted({_OTHERS[name] for name in _processes(root) if name in _OTHERS})
     running = [service for service in running if not (but_corosync and service == "corosync")]
     for service in running:
@@ -90,7 +90,7 @@ def other_software(
 
 
 def in_the_way_of_remote(port: int, root: Path = Path("/")) -> Iterator[Finding]:
-    """What would keep the daemon of a remote node, which does not run, from listening there."""
+    """Report anything that would prevent the remote daemon, which must be stopped, from listening on `port`."""
     if _is_enabled("pacemaker_remote", root):
         yield Finding("pacemaker_remote will start with this machine", _stop("pacemaker_remote"))
     try:
@@ -110,11 +110,11 @@ def _processes(root: Path) -> Iterator[str]:
             try:
                 yield (entry / "comm").read_text(errors="replace").strip()
             except OSError:
-                continue  # it has ended
+                continue  # The process has exited.
 
 
 def _is_enabled(service: str, root: Path) -> bool:
-    """Whether what boots this machine starts it. Source: sd_booted(3)."""
+    """Return whether systemd or SysV init starts a service at boot. Source: sd_booted(3)."""
     if (root / "run/systemd/system").is_dir():
         return any((root / "etc/systemd/system").glob(f"*.wants/{service}.service"))
     return (root / "run/initctl").exists() and any((root / "etc").glob(f"rc[2345].d/S[0-9][0-9]{service}"))

@@ -34,12 +34,12 @@ def pause() -> None:
 
 
 class MembershipLock:
-    """One process's claim. Methods raise ClientError unless stated otherwise."""
+    """One process's claim on the membership lock. Methods raise ClientError unless stated otherwise."""
 
     def __init__(
         self, purpose: str, connect: Callable[[], Client] = Client.connect, clock: Callable[[], float] = time.monotonic
     ) -> None:
-        """`purpose` is shown to those who wait, as in "the join of n3"."""
+        """Prepare a claim. `purpose`, such as "the join of n3", is shown to users who wait for the lock."""
         self._purpose, self._connect, self._clock = purpose, connect, clock
         self._name = PREFIX + os.urandom(6).hex()
         self._deadline = clock() + WAIT_S_MAX

@@ -1,7 +1,6 @@
-"""All that a new machine and the inviting node say to each other.
+"""The messages of the join protocol between a new machine and the inviting node.
 
-The new one speaks first and leads; the secret is in its first message. Nothing else can be asked with a token than to
-be let in.
+The new machine sends the requests, the first of which contains the token's secret. A token authorises only the join.
 """
 
 from __future__ import annotations
@@ -14,14 +13,17 @@ from msgspec import Struct
 from heartbeat.messages import Engine
 
 PROTOCOL = 1
-"""Later versions only add fields with defaults; another number is for what can't be said in this way."""
+"""The protocol version. It changes only for incompatible changes, not for new fields that have defaults."""
 KNOCK_BYTES_MAX = 64 * 1024
-"""What a stranger may send."""
+"""The maximum size of a message from the new machine, which may be unauthenticated."""
 FILES_BYTES_MAX = 16 * 1024 * 1024
 
 
 class Interface(Struct, frozen=True):
-    """A network interface that is up, with its first IPv4 address (others may be the cluster's own), or one of IPv6."""
+    """An active network interface with its first IPv4 address or one of its IPv6 addresses.
+
+    Further IPv4 addresses are omitted because they may be virtual IPs.
+    """
 
     device: str
     address: str
@@ -30,36 +32,36 @@ class Interface(Struct, frozen=True):
 
     @property
     def network(self) -> IPv4Network | IPv6Network:
-        """The network that it is in."""
+        """The IP network that contains the address."""
         return ip_interface(f"{self.address}/{self.prefix}").network
 
 
 class Machine(Struct, frozen=True):
-    """What a machine tells about itself."""
+    """A machine's name, version, clock, interfaces and capabilities."""
 
     name: str
-    """As `uname -n` prints it."""
+    """The host name, as `uname -n` prints it."""
     version: str
     clock_ms: int
-    """Since the epoch, when this was sent."""
+    """The time at which the message was sent, in milliseconds since the epoch."""
     interfaces: tuple[Interface, ...]
     knows_ipv6: bool = False
-    """Whether its version does."""
+    """Whether the machine's version supports IPv6."""
     knows_remote: bool = False
-    """Whether its version can be a remote node."""
+    """Whether the machine's version can run as a remote node."""
     of_corosync: tuple[str, ...] | None = None
-    """Which of `corosync` and `corosync-qdevice` it has; None: its version knows one engine."""
+    """Which of `corosync` and `corosync-qdevice` are installed. None if the version does not support Corosync."""
     can_wait: bool = False
     """Whether its version understands `Busy`."""
 
 
 class LinkOffer(Struct, frozen=True):
-    """A link of the cluster, as the inviting node has it."""
+    """A cluster link, with the inviting node's interface and address."""
 
     kind: Literal["ucast", "bcast", "mcast"]
     device: str
     address: str
-    """The inviting node's."""
+    """The inviting node's address on the link."""
     prefix: int
     mtu: int
     port: int
@@ -67,7 +69,7 @@ class LinkOffer(Struct, frozen=True):
     group: str = ""
     ttl: int = 0
     trial_port: int = 0
-    """The inviting node's port for the test of the way, where Corosync shares `port` with nobody."""
+    """The inviting node's UDP port for the link test, since Corosync does not share `port`."""
 
 
 class Member(Struct, frozen=True):
@@ -75,22 +77,22 @@ class Member(Struct, frozen=True):
 
     name: str
     addresses: tuple[str, ...]
-    """Where it was heard; none where that is not known."""
+    """The member's known addresses, which may be empty."""
 
 
 class RemoteOffer(Struct, frozen=True):
-    """The invitation is for a machine that only runs services."""
+    """The details of an invitation for a remote or guest node."""
 
     node: str
-    """What the cluster calls it, whatever it calls itself."""
+    """The node name in the cluster, which may differ from the host name."""
     port: int
-    """Where members will connect to it."""
+    """The TCP port on which the remote daemon must listen."""
     is_connected: bool
-    """False: a guest whose resource is configured later."""
+    """False for a guest node whose resource will be configured later."""
 
 
 class Finding(Struct, frozen=True):
-    """What is wrong, and what puts it right. `refuses`: with it nobody joins, unless that is forced."""
+    """A problem that a preflight check found, with advice. If `refuses` is set, it blocks the join unless forced."""
 
     text: str
     remedy: str = ""
@@ -101,7 +103,7 @@ class Finding(Struct, frozen=True):
 
 
 class Knock(Struct, frozen=True, tag=True):
-    """The first message; answered with Welcome, Busy or Refused."""
+    """The new machine's first message, which presents the secret. The reply is Welcome, Busy or Refused."""
 
     protocol: int
     secret: bytes
@@ -109,24 +111,24 @@ class Knock(Struct, frozen=True, tag=True):
 
 
 class TryPaths(Struct, frozen=True, tag=True):
-    """Datagrams are sent and waited for now, at this address for each link. Answered with PathsTried."""
+    """A request to test the links, with the new machine's address on each. The reply is PathsTried."""
 
     addresses: tuple[str, ...]
 
 
 class LetIn(Struct, frozen=True, tag=True):
-    """Everything is right here: let this machine in. Answered with Admitted or Refused."""
+    """A request to be admitted after the preflight checks. The reply is Admitted or Refused."""
 
     addresses: tuple[str, ...]
-    """For each link."""
+    """The new machine's address on each link."""
     replaces: bool = False
-    """Somebody said that this is the new machine of a node that is lost."""
+    """Whether the administrator confirmed that this machine replaces a lost node of the same name."""
     force: bool = False
     """The administrator gave -F."""
 
 
 class Running(Struct, frozen=True, tag=True):
-    """The node is started. Answered with Joined or Refused."""
+    """A notification that the new node has started. The reply is Joined or Refused."""
 
 
 FromNew = Knock | TryPaths | LetIn | Running
@@ -135,7 +137,7 @@ FromNew = Knock | TryPaths | LetIn | Running
 
 
 class Refused(Struct, frozen=True, tag=True):
-    """It ends here, and nothing is changed in the cluster."""
+    """A reply that rejects the join. The cluster is left unchanged."""
 
     text: str
 
@@ -147,7 +149,7 @@ class Busy(Struct, frozen=True, tag=True):
 
 
 class Welcome(Struct, frozen=True, tag=True):
-    """The secret is right."""
+    """The reply to a valid secret, which describes the cluster."""
 
     machine: Machine
     """The inviting node."""
@@ -155,20 +157,20 @@ class Welcome(Struct, frozen=True, tag=True):
     members: tuple[Member, ...]
     links: tuple[LinkOffer, ...]
     marker: bytes
-    """What the datagrams of the test begin with."""
+    """The random prefix that identifies the datagrams of the link test."""
     findings: tuple[Finding, ...] = ()
-    """What the inviting node finds wrong with the new one."""
+    """The problems that the inviting node found with the new machine."""
     replaceable: bool = False
-    """A node of this name is known, and is not there. It can be replaced."""
+    """Whether an offline node of the same name exists, which the new machine can replace."""
     remote: RemoteOffer | None = None
-    """Then no paths are tried, and the files are its certificates."""
+    """Set for a remote node. Its join skips the link test, and the only files transferred are certificates."""
     engine: Engine = "heartbeat"
     watchdog: str = ""
     """The device that the new node needs for watchdog fencing; empty if the cluster does not use that."""
 
 
 class Heard(Struct, frozen=True):
-    """What came through on one link to whoever says so. `whole`: also with as many bytes as a packet can have."""
+    """One side's test result for a link: whether `small` datagrams and `whole` (MTU-sized) datagrams arrived."""
 
     small: bool
     whole: bool
@@ -177,13 +179,13 @@ class Heard(Struct, frozen=True):
 
 
 class PathsTried(Struct, frozen=True, tag=True):
-    """What the inviting node heard on each link."""
+    """The inviting node's test result for each link."""
 
     heard: tuple[Heard, ...]
 
 
 class File(Struct, frozen=True):
-    """A file that all nodes have. `place` is the directory of the configuration, of the state, or Corosync's."""
+    """A file to install on the new node. `place` selects the configuration, state or Corosync directory."""
 
     place: Literal["config", "state", "corosync"]
     name: str
@@ -192,7 +194,7 @@ class File(Struct, frozen=True):
 
 
 class Admitted(Struct, frozen=True, tag=True):
-    """The members know the new node; with these files it can start."""
+    """The reply that admits the new node and contains the files that it needs to start."""
 
     files: tuple[File, ...]
 

@@ -1,4 +1,4 @@
-"""ha.cf and authkeys of a cluster that begins. Pure."""
+"""Generates ha.cf and authkeys for a new cluster."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def ha_cf(
     deadtime_s: int = DEADTIME_S,
     writer: str = "crm cluster init",
 ) -> str:
-    """The file of the first node; others are added to it as they join."""
+    """Return the ha.cf of a new cluster with one node."""
     lines = [f"# Written by '{writer}'. 'heartbeat check' says what is wrong in it."]
     times = _TIMES.format(
         keepalive=deadtime_s * 1000 // 6,
@@ -50,11 +50,11 @@ def ha_cf(
 
 
 def ha_cf_on_corosync() -> str:
-    """The file of all nodes where Corosync is the engine."""
+    """Return the ha.cf of a new cluster that uses Corosync."""
     return f"# Written by 'crm cluster init'. 'heartbeat check' says what is wrong in it.\n{_ON_COROSYNC}"
 
 
 def authkeys(secret: bytes) -> str:
-    """The file with the cluster's key, made of random bytes."""
+    """Return an authkeys file that uses the random bytes `secret` as the cluster key."""
     assert len(secret) >= 32, "nobody can guess it"
     return f"auth 1\n1 aes256-gcm {secret.hex()}\n"

@@ -1,6 +1,6 @@
-"""The files that make a machine a node: read on a member, put in place on a new one, taken back if it does not join.
+"""Reads a cluster's files on a member, installs them on a new node, and rolls that back if the join fails.
 
-What was done is written down before it is done. So whoever comes after a join that was killed can take it back.
+Changes are journalled before they are made, so that a later command can roll back an interrupted join.
 """
 
 from __future__ import annotations
@@ -29,47 +29,44 @@ from manage.ground.whole_files import write_whole
 
 HA_CF, AUTHKEYS = "ha.cf", "authkeys"
 FROM_PACEMAKER, FROM_HEARTBEAT = "adopted.json", "adopted-heartbeat.json"
-"""What a node that came from another manager keeps for its way back."""
+"""The files that hold the rollback state of a node that was migrated from another cluster manager."""
 _NOTES = "joining.json"
 PUT_AWAY = "before-"
-"""How the directories begin, each beside what it holds, that keep what another cluster left on this machine."""
+"""The name prefix of the backup directories that hold the files of this machine's previous cluster."""
 Place = Literal["config", "state", "corosync"]
 _SHARED: tuple[tuple[Place, str], ...] = (("config", "remote"), ("config", DIRECTORY), ("state", "secrets"))
-"""Directories that are alike on all nodes."""
+"""The directories that have the same contents on all nodes."""
 _OWN: tuple[tuple[Place, str], ...] = (
     ("config", HA_CF), ("config", AUTHKEYS), ("config", "haresources"),
     ("state", "cib"), ("state", "pengine"), ("state", FROM_PACEMAKER), ("state", FROM_HEARTBEAT), ("state", ENGINE),
     *_SHARED,
 )  # fmt: skip
-"""All that belongs to one cluster."""
+"""All files and directories that are specific to one cluster."""
 
 
 class _Notes(msgspec.Struct):
-    """What a join has done to this machine so far."""
+    """The journal of the changes that a join makes to this machine."""
 
     moved: dict[str, str] = msgspec.field(default_factory=dict)
-    """Where something was -> where it is to be kept meanwhile."""
+    """The backup path of each original path."""
     voters: tuple[str, ...] = ()
-    """Who had a vote in this machine's former cluster."""
+    """The voters of this machine's previous cluster."""
     of_corosync: tuple[str, ...] = ()
-    """What is written into Corosync's directory; nothing else there is touched."""
+    """The entries that the join writes in Corosync's directory. No others are modified."""
 
     @property
     def own(self) -> tuple[tuple[Place, str], ...]:
-        """All that is put away, and taken back."""
+        """All paths that the join backs up and a rollback restores."""
         return (*_OWN, *(("corosync", name) for name in self.of_corosync))
 
 
 def belongs_to_one_cluster(place: Place, name: str) -> bool:
-    """Whether a file is of those that an `JoinFiles` puts away and takes back."""
+    """Return whether a file is specific to one cluster, and is therefore managed by `JoinFiles`."""
     return (place, name.partition("/")[0]) in _OWN
 
 
 def shared_files(directories: NodeDirectories) -> Iterator[File]:
-    """What a new node needs besides ha.cf: keys, users of other machines, values that are not in the configuration.
-
-    Raises Failure.
-    """
+    """Yield the files that a new node needs besides ha.cf: keys, remote access data and secrets. Raises Failure."""
     try:
         yield File("config", AUTHKEYS, (directories.config / AUTHKEYS).read_bytes(), 0o600)
         size = 0
@@ -88,7 +85,7 @@ def shared_files(directories: NodeDirectories) -> Iterator[File]:
 
 
 class JoinFiles:
-    """What a join does to the files of this machine. The notes on disk say what has been begun."""
+    """Installs a cluster's files on this machine as a transaction, with a journal on disk."""
 
     def __init__(self, directories: NodeDirectories) -> None:
         self._directories = directories
@@ -96,16 +93,16 @@ class JoinFiles:
 
     @property
     def is_open(self) -> bool:
-        """Whether something was begun and neither kept nor taken back, as by a join that was killed."""
+        """Whether a transaction is neither committed nor rolled back, for example after an interrupted join."""
         return self._path.exists()
 
     @property
     def is_of_corosync(self) -> bool:
-        """Whether Corosync's files are among what was begun. Raises Failure."""
+        """Whether the open transaction includes Corosync's files. Raises Failure."""
         return self.is_open and bool(self._read().of_corosync)
 
     def put(self, files: Sequence[File]) -> None:
-        """Put another cluster's files away, and these in their places. Raises Failure."""
+        """Back up the files of any previous cluster, and install the given files. Raises Failure."""
         for place in ("state", "config"):
             make_directory(getattr(self._directories, place), 0o750 if place == "state" else 0o755)
         try:
@@ -118,7 +115,7 @@ class JoinFiles:
             raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {error.filename}: {error.strerror}") from None
 
     def _put_away(self, of_corosync: tuple[str, ...]) -> None:
-        """A configuration that was made elsewhere must not be taken for the newer one of this cluster."""
+        """Move a previous cluster's files aside, so that its CIB cannot be mistaken for a newer version."""
         now = time.strftime("%Y-%m-%d-%H%M%S")
         notes = _Notes(voters=_known(self._directories.state).nodes, of_corosync=of_corosync)
         for place, name in notes.own:
@@ -132,7 +129,7 @@ class JoinFiles:
             os.rename(old, new)
 
     def take_back(self) -> None:
-        """Let everything be as it was before. Raises Failure."""
+        """Restore the files that existed before the open transaction, if there is one. Raises Failure."""
         if not self.is_open:
             return
         notes = self._read()
@@ -141,7 +138,7 @@ class JoinFiles:
                 path = self._directory(place) / name
                 kept = notes.moved.get(str(path))
                 if kept is None or Path(kept).exists():
-                    _remove(path)  # it was made since
+                    _remove(path)  # The join created this path.
                 if kept is not None and Path(kept).exists():
                     os.rename(kept, path)
                     with contextlib.suppress(OSError):
@@ -152,7 +149,7 @@ class JoinFiles:
             raise Failure(exit_codes.IO_ERROR, f"cannot remove {error.filename}: {error.strerror}") from None
 
     def keep(self) -> list[str]:
-        """The node has joined. Returns the directories that hold what was there before. Raises Failure."""
+        """Commit the transaction, and return the directories that hold the previous files. Raises Failure."""
         kept = sorted({str(Path(kept).parent) for kept in self._read().moved.values()})
         self._path.unlink()
         return kept
@@ -178,9 +175,10 @@ def _remove(path: Path) -> None:
 
 
 def _change_voters(state: Path, nodes: tuple[str, ...]) -> None:
-    """Have this node believe that these have a vote (none: those of ha.cf). Raises Failure, OSError.
+    """Store `nodes` as this node's voter list.
 
-    What it promised, its lives and votes, stays: it may come back to those whom it promised that.
+    An empty tuple selects the nodes in ha.cf. The incarnation and voting records are kept, because the node may rejoin
+    its previous cluster. Raises Failure and OSError.
     """
     known = _known(state)
     if known.nodes != nodes:
@@ -195,7 +193,7 @@ def _known(state: Path) -> DurableState:
 
 
 def _inside(name: str) -> str:
-    """A name that leads nowhere else. Raises Failure."""
+    """Return a normalised relative path. Raises Failure if it could lead outside its directory."""
     path = PurePosixPath(name)
     if path.is_absolute() or ".." in path.parts or not path.parts or "\0" in name:
         raise Failure(exit_codes.PROTOCOL, f"the inviting node sent a file with the name {name!r}")

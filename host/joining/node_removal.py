@@ -1,4 +1,4 @@
-"""What a machine has to lose when it is no node any more."""
+"""Deconfigures this machine after it has been removed from its cluster."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ from host.placing.machine import release
 from ipc.directories import NodeDirectories
 
 REMOVED = ".removed"
-"""Without ha.cf a node can't start. It is kept, for who wants to know what stood in it."""
+"""The suffix for retired configuration files. Renaming ha.cf prevents a start but keeps the file for reference."""
 
 
 def put_away(directories: NodeDirectories) -> None:
-    """Keep this machine, whose node is stopped, from coming back by itself. Raises Failure, OSError."""
+    """Deconfigure a stopped node so that it cannot rejoin automatically. Raises Failure and OSError."""
     ha_cf = directories.config / HA_CF
     if ha_cf.exists():
         ha_cf.rename(ha_cf.with_name(HA_CF + REMOVED))
-    if (directories.config / DIRECTORY).exists():  # with these it could still give orders to remote nodes
+    if (directories.config / DIRECTORY).exists():  # These certificates could still control remote nodes.
         shutil.rmtree(directories.config / DIRECTORY)
     service.enable(wanted=False)
     release()
 
 
 def leave_for_good(directories: NodeDirectories) -> None:
-    """Stop this node, and put it away; its Corosync too, which would knock at the others'. Raises Failure, OSError."""
+    """Stop and deconfigure this node and its Corosync, which would keep trying to join. Raises Failure and OSError."""
     on_corosync = here.is_engine()
     service.stop()
     if on_corosync:
@@ -42,7 +42,7 @@ def leave_for_good(directories: NodeDirectories) -> None:
 
 
 def put_away_remote(directories: NodeDirectories) -> None:
-    """Stop a remote node, and take from it what lets members in. Raises Failure, OSError."""
+    """Stop and disable this remote node, and delete its certificates. Raises Failure and OSError."""
     remote_service.stop(directories)
     remote_service.enable(wanted=False)
     shutil.rmtree(directories.config / DIRECTORY)

@@ -1,4 +1,4 @@
-"""What is other about a new node where Corosync is the engine: links, files, and the list that all members get."""
+"""The Corosync-specific parts of creating and joining a cluster: links, files and the node list."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
 
 
 def first_files(cluster: str, links: Sequence[Interface]) -> list[File]:
-    """Of a cluster that begins here, beside ha.cf and authkeys."""
+    """Return the Corosync configuration, key and stack record for a new cluster."""
     conf = node_list.new_conf(cluster, os.uname().nodename, [link.address for link in links])
     return [
         File("corosync", ring_files.CONF.name, encoded(conf), 0o644),
@@ -36,7 +36,7 @@ def first_files(cluster: str, links: Sequence[Interface]) -> list[File]:
 
 
 def shared_files() -> Iterator[File]:
-    """What a new node needs of Corosync's: list, key, and the certificate for the quorum device. Raises Failure."""
+    """Yield the Corosync files for a new node: configuration, key and quorum device certificate. Raises Failure."""
     root = here.read_root()
     paths = [ring_files.CONF, ring_files.key_file(root)]
     paths += sorted(DATABASE.glob("*")) if root.below("quorum.device") else ()
@@ -51,7 +51,10 @@ def shared_files() -> Iterator[File]:
 
 
 def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Finding]:
-    """What a machine of this name needs and does not get. `has_device`: its daemon is installed there."""
+    """Report Corosync requirements that the join cannot provide.
+
+    `has_device` is whether corosync-qdevice is installed.
+    """
     if not (key := ring_files.key_file(root)).is_relative_to(ring_files.DIRECTORY):
         yield Finding(f"Corosync's key is {key}, which does not come along", f"copy it to {name}", refuses=False)
     if root.below("quorum.device") and not has_device:
@@ -60,14 +63,14 @@ def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Fin
 
 
 def is_listed_at(root: Section, name: str, addresses: Sequence[str]) -> bool:
-    """Whether the list has a node of this name at one of these addresses. Raises Failure."""
+    """Return whether Corosync's node list has this name with one of these addresses. Raises Failure."""
     with here.about_conf():
         words = [word for node in node_list.listed(root) if node.name == name for word in node.addresses.values()]
     return any(address in addresses for word in words for address in addresses_of(word))
 
 
 def offers(root: Section, interfaces: Sequence[Interface], stream_port: int) -> list[LinkOffer]:
-    """Corosync's links as this node has them, in their order. Raises Failure: a new node needs each."""
+    """Return this node's Corosync links in order. Raises Failure if one is down, since a new node needs all of them."""
     with here.about_conf():
         own = next((node for node in node_list.listed(root) if node.name == os.uname().nodename), None)
         if own is None:
@@ -87,7 +90,10 @@ def offers(root: Section, interfaces: Sequence[Interface], stream_port: int) -> 
 
 
 def _free(address: str, port: int) -> int:
-    """Corosync opens its port once it has a peer, who then shows that datagrams arrive there. Raises OSError."""
+    """Return Corosync's UDP port for the link test if it is free, or else another free port.
+
+    Corosync binds its port only when it has a peer, which already shows that the port is reachable. Raises OSError.
+    """
     with socket.socket(family_of(address), socket.SOCK_DGRAM) as trying:
         try:
             trying.bind((address, port))
@@ -97,7 +103,7 @@ def _free(address: str, port: int) -> int:
 
 
 def enlist(rollout: Rollout, name: str, addresses: Sequence[str], wanted_id: int, *, trial: bool = False) -> None:
-    """All members have the node in their list. One that is there already keeps its id. Raises Failure."""
+    """Add a node to the node list of all members, or update its addresses and keep its ID. Raises Failure."""
     with here.about_conf():
         nodes = node_list.listed(rollout.root)
     wanted = dict(zip(nodes[0].addresses, addresses, strict=True))
@@ -109,7 +115,7 @@ def enlist(rollout: Rollout, name: str, addresses: Sequence[str], wanted_id: int
 
 
 def strangers_conf() -> Path | None:
-    """This machine's corosync.conf, if somebody's cluster may run by it and that is not this node's."""
+    """Return the path of the local corosync.conf if it may belong to another cluster, otherwise None."""
     try:
         text = ring_files.read_conf(ring_files.CONF)
     except OSError:

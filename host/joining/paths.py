@@ -1,7 +1,7 @@
-"""Whether datagrams get through between two machines, small ones and whole packets. Pure: one object on each side.
+"""The protocol that tests whether small and MTU-sized datagrams pass between two machines. It performs no I/O.
 
-Both send all the time until each has heard everything and knows that the other has, or until the time is over. So it
-does not matter who begins, and one that is lost is sent again.
+Both sides send repeatedly until each has received all datagrams and their acknowledgements, or until a timeout. Either
+side can therefore start first, and lost datagrams are sent again.
 """
 
 from __future__ import annotations
@@ -15,20 +15,23 @@ MARKER_BYTES = 16
 _SMALL, _WHOLE = 1, 2
 _ALL = _SMALL | _WHOLE
 _LAST_ROUNDS = 3
-"""After everything was heard: the other side has to learn of it."""
+"""The extra rounds after completion, which deliver the last acknowledgements to the peer."""
 
 
 def headers_bytes(address: str) -> int:
-    """Of IP and UDP on the way there, which an MTU contains too. An echo request has as many."""
+    """Return the size of the IP and UDP headers for an address. An ICMP echo request has the same overhead."""
     return ip_header_bytes(address) + UDP_HEADER_BYTES
 
 
 class PathTest:
-    """One side's knowledge of each link."""
+    """One side's state of the connectivity test for all links."""
 
     def __init__(self, marker: bytes, side: int, mtus: Sequence[int], headers: Sequence[int]) -> None:
-        """`side`: 0 or 1, so that nobody hears himself. For each link, `mtus`: of this side's interface, and
-        `headers`: how much of that is no data."""
+        """Start a test.
+
+        `side` is 0 or 1, so that a machine can ignore its own datagrams. `mtus` and `headers` give the local MTU and
+        the header size for each link.
+        """
         assert len(marker) == MARKER_BYTES
         self._head = marker + bytes((side,))
         self._wanted = marker + bytes((1 - side,))
@@ -38,7 +41,7 @@ class PathTest:
         self._last_rounds = _LAST_ROUNDS
 
     def round(self) -> list[tuple[int, bytes]]:
-        """What is to be sent now: the number of the link and the datagram."""
+        """Return the (link number, datagram) pairs to send in the next round."""
         if self._is_complete:
             self._last_rounds -= 1
         found = []
@@ -49,7 +52,7 @@ class PathTest:
         return found
 
     def take(self, data: bytes) -> None:
-        """Something came in on any link; what is not of this test is left alone."""
+        """Process a received datagram. Ignore it if it is not from the peer in this test."""
         head = len(self._wanted)
         if data[:head] != self._wanted or len(data) < head + 3:
             return
@@ -60,7 +63,7 @@ class PathTest:
 
     @property
     def is_over(self) -> bool:
-        """Whether there is nothing left to learn, here and there."""
+        """Whether both sides have received and acknowledged all datagrams."""
         return self._is_complete and self._last_rounds <= 0
 
     @property
@@ -68,6 +71,6 @@ class PathTest:
         return all(heard == _ALL for heard in (*self._heard, *self._confirmed))
 
     def result(self, streams: Sequence[bool]) -> tuple[Heard, ...]:
-        """What was heard; `streams` says for each link whether a connection could be made."""
+        """Return the result for each link. `streams` gives the outcome of each link's TCP connection attempt."""
         pairs = zip(self._heard, streams, strict=True)
         return tuple(Heard(bool(heard & _SMALL), bool(heard & _WHOLE), stream) for heard, stream in pairs)

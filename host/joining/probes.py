@@ -1,6 +1,7 @@
-"""Sending and receiving the datagrams of a `PathTest` as the messaging layer would: same ports, same kinds of link.
+"""Runs a `PathTest` over the same ports and link types as the cluster's heartbeats.
 
-On the inviting node that port is in use. A socket that is connected to the new machine gets what comes from there.
+On the inviting node the port is already in use, but a socket that is connected to the new machine receives that
+machine's datagrams.
 """
 
 from __future__ import annotations
@@ -22,13 +23,13 @@ from host.joining.messages import Heard
 from host.joining.paths import PathTest
 
 PATIENCE_S = 6.0
-"""Datagrams that did not come in so long do not come at all."""
+"""The timeout of the link test."""
 _EVERY_S = 0.05
 _BYTES_MAX = 65536
 
 
 class PathEnds(Struct, frozen=True):
-    """A link as one side sees it."""
+    """The local and remote endpoints of a link under test."""
 
     kind: Literal["ucast", "bcast", "mcast"]
     device: str
@@ -40,20 +41,20 @@ class PathEnds(Struct, frozen=True):
     group: str = ""
     ttl: int = 1
     other_port: int = 0
-    """Where it is not `port`."""
+    """The peer's UDP port, if it differs from `port`."""
 
 
 class _Way(Struct, frozen=True):
     socket: socket.socket
     target: SocketAddress | None
-    """None: it is connected."""
+    """The destination address, or None for a connected socket."""
 
 
 class Probes:
-    """The open sockets of one side, from before the other side is told to begin until the end of the test."""
+    """One side's sockets for the link test. They must be open before the peer is asked to start."""
 
     def __init__(self, ends: Sequence[PathEnds], *, listens: bool) -> None:
-        """`listens`: nobody does so on the ports of the streams yet, as on a new machine. Raises LinkError, OSError."""
+        """Open the sockets. A new machine sets `listens` to open the TCP ports too. Raises LinkError and OSError."""
         self._ends = ends
         self._open = contextlib.ExitStack()
         try:
@@ -83,7 +84,7 @@ class Probes:
         return way
 
     def run(self, test: PathTest) -> tuple[Heard, ...]:
-        """Send and receive until all is known, or nothing more can be hoped for."""
+        """Run the test until it completes or times out, and return the result for each link."""
         with ThreadPoolExecutor(len(self._ends)) as pool:
             streams = [pool.submit(_connects, end) for end in self._ends]
             until = time.monotonic() + PATIENCE_S
@@ -95,7 +96,7 @@ class Probes:
     def _send(self, datagrams: list[tuple[int, bytes]]) -> None:
         for number, data in datagrams:
             way = self._ways[number]
-            # An error says that the network is down, or of an earlier datagram that nobody waited for yet.
+            # An error means that the network is down, or that the peer was not yet listening for an earlier datagram.
             with contextlib.suppress(OSError):
                 if way.target is None:
                     way.socket.send(data)
@@ -103,7 +104,7 @@ class Probes:
                     way.socket.sendto(data, way.target)
 
     def _receive(self, test: PathTest) -> None:
-        """Take what comes until the next round."""
+        """Process incoming datagrams until the next round is due."""
         until = time.monotonic() + _EVERY_S
         while (left := until - time.monotonic()) > 0:
             for ready in select.select([way.socket for way in self._ways], [], [], left)[0]:
@@ -111,7 +112,7 @@ class Probes:
                     test.take(ready.recv(_BYTES_MAX))
 
     def close(self) -> None:
-        """Free the ports."""
+        """Close all sockets."""
         self._open.close()
 
     def __enter__(self) -> Probes:
@@ -122,7 +123,7 @@ class Probes:
 
 
 def _connects(end: PathEnds) -> bool:
-    """Whether a connection to the port of the streams comes about."""
+    """Return whether a TCP connection to the peer's stream port succeeds."""
     try:
         with socket.socket(family_of(end.own)) as trying:
             trying.settimeout(PATIENCE_S)

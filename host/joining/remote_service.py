@@ -1,4 +1,4 @@
-"""Starting and stopping the daemon of a remote machine, by systemd where that has its unit, else by itself."""
+"""Starts and stops pacekeeper-remoted, through systemd if its unit is installed and directly otherwise."""
 
 from __future__ import annotations
 
@@ -24,21 +24,21 @@ from ipc.module_command import module_command
 from manage.ground.failure import Failure
 
 SETTINGS = f"{DIRECTORY}/settings"
-"""Variables for the daemon; its unit reads them, too."""
+"""The file with the daemon's environment variables, which its systemd unit also reads."""
 START_S_MAX = 30.0
 _PORT = "PCMK_remote_port"
 _OUTPUT = "remoted.log"
 _CREDENTIALS = struct.Struct("3i")
-"""Process, user and group. Source: unix(7), SO_PEERCRED."""
+"""The PID, UID and GID that SO_PEERCRED returns. Source: unix(7)."""
 
 
 def settings_for(port: int) -> list[File]:
-    """The files that let the daemon listen at this port."""
+    """Return the settings file that selects a port, or no file for the default port."""
     return [] if port == DEFAULT_PORT else [File("config", SETTINGS, f"{_PORT}={port}\n".encode(), 0o644)]
 
 
 def process(directories: NodeDirectories) -> int:
-    """The number of the daemon that answers tools here; 0 where none does."""
+    """Return the PID of the daemon that serves the local tool socket, or 0 if there is none."""
     with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as asking:
         asking.settimeout(START_S_MAX)
         asking.connect(os.fspath(directories.crmd_socket))
@@ -47,11 +47,11 @@ def process(directories: NodeDirectories) -> int:
 
 
 def start(directories: NodeDirectories) -> None:
-    """Return when the daemon runs. Raises Failure."""
+    """Start the remote daemon and wait until it accepts connections. Raises Failure."""
     if process(directories):
         return
     try:
-        machine_context(directories.config)  # systemd would only say that it failed
+        machine_context(directories.config)  # Check first, since systemd would not report the cause.
     except UnusableFile as error:
         raise Failure(exit_codes.CONFIG, str(error)) from None
     child, log = None, f"journalctl -u {REMOTE}"
@@ -68,7 +68,7 @@ def start(directories: NodeDirectories) -> None:
             raise _no_start(log)
         time.sleep(0.05)
     if child is not None:
-        child.returncode = 0  # it goes on without us: nobody is to wait for it
+        child.returncode = 0  # The process is detached, so Popen must not wait for it.
 
 
 def _no_start(log: str) -> Failure:
@@ -76,7 +76,7 @@ def _no_start(log: str) -> Failure:
 
 
 def _start_alone(directories: NodeDirectories) -> subprocess.Popen[bytes]:
-    """A service must not depend on the shell of whoever started the daemon."""
+    """Start the daemon directly, with a filtered environment so that services do not depend on the caller's shell."""
     command, environment = module_command("remoted")
     kept = {
         name: value for name, value in os.environ.items() if name in KEPT_VARIABLES or name.startswith("PACEKEEPER_")
@@ -103,7 +103,7 @@ def _start_alone(directories: NodeDirectories) -> subprocess.Popen[bytes]:
 
 
 def stop(directories: NodeDirectories) -> None:
-    """Return when the daemon has ended, and so the services have moved away. Raises Failure."""
+    """Stop the remote daemon and wait until it exits, by which time its services have moved. Raises Failure."""
     if has_unit(REMOTE):
         run_program(["systemctl", "stop", REMOTE], seconds=STOP_S_MAX)
     if not (number := process(directories)):
@@ -124,7 +124,7 @@ def stop(directories: NodeDirectories) -> None:
 
 
 def enable(wanted: bool) -> bool:
-    """Let it start with the machine, or not; False where nothing here can do that. Raises Failure."""
+    """Enable or disable the remote daemon at boot. Return False if there is no systemd unit. Raises Failure."""
     if not has_unit(REMOTE):
         return False
     run_program(["systemctl", "enable" if wanted else "disable", REMOTE])

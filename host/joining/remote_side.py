@@ -1,4 +1,4 @@
-"""The cluster that a machine is to join as a remote node, as the inviting member sees and changes it."""
+"""The checks and cluster changes that the inviting node performs to add a remote node."""
 
 from __future__ import annotations
 
@@ -30,17 +30,17 @@ from manage.ground.failure import Failure
 from manage.language.parse import parse_line
 
 ANSWERS_S = 20.0
-"""A daemon that was started answers long before."""
+"""How long to wait for a newly started remote daemon to accept connections."""
 _TRY_S = 3.0
 
 
 def remote_names(document: Document) -> set[str]:
-    """The remote and guest nodes: those with a connection, and those that have only a certificate so far."""
+    """Return the names of all remote and guest nodes, including those that have a certificate but no connection yet."""
     return {*remote_nodes(document), *(node.uname for node in nodes(document) if node.kind == "remote")}
 
 
 def refuse_name(document: Document, name: str, *, guest: bool) -> None:
-    """Raise Failure where no remote node can be called so."""
+    """Raise Failure if a name cannot be used for a remote or guest node."""
     if name in voters(document):
         text = f"{name} is a member of the cluster: 'crm cluster remove {name}' takes it out first"
         raise Failure(exit_codes.EXISTS, text)
@@ -61,7 +61,7 @@ def refuse_name(document: Document, name: str, *, guest: bool) -> None:
 
 
 def refuse_earlier_versions(backend: Backend) -> None:
-    """Raise Failure unless all members can hold a connection to a machine."""
+    """Raise Failure unless there is a DC and all members support remote nodes."""
     state = backend.client().state()
     if not state.dc:
         raise Failure(exit_codes.TRY_AGAIN, "the cluster has no DC at the moment: try again in some seconds")
@@ -71,7 +71,7 @@ def refuse_earlier_versions(backend: Backend) -> None:
 
 
 def enter(copy: WorkingCopy, name: str, certificate: str, connection_to: str) -> None:
-    """Let this certificate be the node's. `connection_to`: the address for a new connection; empty: it needs none."""
+    """Record a remote node's certificate fingerprint. If `connection_to` is set, add a connection to that address."""
     node = copy.find_node(name)
     if node is None:
         values = {"id": name, "uname": name, "type": "remote"}
@@ -83,10 +83,10 @@ def enter(copy: WorkingCopy, name: str, certificate: str, connection_to: str) ->
 
 
 class RemoteSide:
-    """For one machine, which is to be the node of this name and has come from this address. Methods raise Failure."""
+    """Adds one machine to the cluster as a remote or guest node. Its methods raise Failure."""
 
     def __init__(self, directories: NodeDirectories, backend: Backend, name: str, address: str, *, guest: bool) -> None:
-        """`guest`: it gets no connection, as the resource that it will run in makes one."""
+        """Prepare to add the machine at `address` as node `name`. A `guest` needs no explicit connection resource."""
         self._config = directories.config
         self._backend = backend
         self.name = name
@@ -95,7 +95,7 @@ class RemoteSide:
         self._certificate = ""
 
     def welcome(self, new: Machine) -> Welcome:
-        """What the machine is told first."""
+        """Return the first reply to the new machine, including any problems found with it."""
         if not new.knows_remote:
             text = f"the version on {new.name} can't be a remote node: install that of the cluster's nodes"
             raise Failure(exit_codes.CONFIG, text)
@@ -107,7 +107,7 @@ class RemoteSide:
         return Welcome(this_machine(), names[0] if names else "", members, (), b"", findings, remote=offer)
 
     def files(self) -> tuple[File, ...]:
-        """All that the machine gets. It is worth nothing before `enter`."""
+        """Issue the machine's certificate files. The cluster accepts the certificate only after `enter`."""
         files, self._certificate = issue_for(self._config, self.name)
         return tuple(
             File("config", f"{DIRECTORY}/{name}", content, 0o600 if name == MACHINE else 0o644)
@@ -115,14 +115,14 @@ class RemoteSide:
         )
 
     def enter(self) -> None:
-        """Put the machine into the configuration, once it has answered: one that does not would be fenced."""
+        """Verify that the remote node is reachable, then add it to the CIB. An unreachable node would be fenced."""
         _, known = self._checked()
         self._reach(known)
         connection_to = "" if known is not None or self._guest else self._address
         edit(self._backend, partial(enter, name=self.name, certificate=self._certificate, connection_to=connection_to))
 
     def _checked(self) -> tuple[Document, ConfiguredRemote | None]:
-        """An invitation holds for long: the cluster may be another one than at its making."""
+        """Repeat the invitation's checks, since the cluster may have changed. Return the CIB and the node's entry."""
         refuse_earlier_versions(self._backend)
         document = self._backend.parsed()
         refuse_name(document, self.name, guest=self._guest)
@@ -146,7 +146,7 @@ class RemoteSide:
             time.sleep(0.2)
 
     def _trouble(self, place: MachineAddress) -> str:
-        """Why the machine with the new certificate is not found there; empty where it is."""
+        """Connect and verify the new certificate. Return an error message, or an empty string on success."""
         try:
             context = member_context(self._config)
             with socket.create_connection((place.host, place.port), _TRY_S) as bare, context.wrap_socket(bare) as tls:

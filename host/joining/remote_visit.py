@@ -1,4 +1,4 @@
-"""One machine at the gate that is to be a remote node, from its first message until it is one or has left."""
+"""The inviting node's side of the join protocol for a remote node."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from manage.ground.failure import Failure
 
 
 class RemoteVisit:
-    """As `Visit`. The cluster is changed once, at the very end: so there is never anything to take back."""
+    """One join attempt by a remote node. The cluster is changed only in the last step, so no rollback is needed."""
 
     def __init__(self, cluster: RemoteSide, visitor: JoinConnection, machine: Machine) -> None:
         self._cluster = cluster
@@ -20,7 +20,7 @@ class RemoteVisit:
         self.is_member = False
 
     def run(self) -> None:
-        """Answer what it asks. Raises Failure, OSError, ValueError."""
+        """Handle the machine's requests until it has joined. Raises Failure, OSError and ValueError."""
         self._visitor.answer(self._cluster.welcome(self._machine))
         self._expect(LetIn)
         self._visitor.answer(Admitted(self._cluster.files()))

@@ -1,4 +1,4 @@
-"""Starting and stopping this node, by systemd where that has its unit, else by the command `heartbeat`."""
+"""Starts and stops this node, through systemd if its unit is installed and with `heartbeat` otherwise."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ UNIT = "heartbeat"
 _SCRIPT = Path("/etc/init.d/heartbeat")
 TIMEOUT_S = 300.0
 STOP_S_MAX = 46 * 60.0
-"""A node stops its services first, and has bounds of its own for that."""
+"""The timeout for stopping a node, which first stops its resources under its own timeouts."""
 
 
 def own_command(module: str) -> list[str]:
-    """How to run one of our modules as a program."""
+    """Return the command line that runs a Pacekeeper module as a program."""
     command, environment = module_command(module)
     return ["env", *(f"{name}={value}" for name, value in environment.items()), *command] if environment else command
 
 
 def start() -> None:
-    """Start this node. Raises Failure, with what it said."""
+    """Start this node. Raises Failure with the error output."""
     claim_unit()
-    run_program(_heartbeat("check"))  # systemd would only say that it failed
+    run_program(_heartbeat("check"))  # Check first, since systemd would not report the cause.
     run_program(["systemctl", "start", UNIT] if has_unit() else _heartbeat("start"))
 
 
@@ -39,7 +39,7 @@ def stop() -> None:
 
 
 def enable(wanted: bool = True) -> bool:
-    """Let the node start with the machine, or not; False where nothing here can do that. Raises Failure."""
+    """Enable or disable the node at boot. Return False if no supported init system is available. Raises Failure."""
     if has_unit():
         others = stand_ins.NAMES if stand_ins.are_placed() and not wanted else ()
         run_program(["systemctl", "enable" if wanted else "disable", UNIT, *others])
@@ -55,12 +55,12 @@ def _heartbeat(action: str) -> list[str]:
 
 
 def has_unit(unit: str = UNIT) -> bool:
-    """Whether systemd runs this machine, and knows how to start the node."""
+    """Return whether systemd is running and has the given unit."""
     return SYSTEMD.is_dir() and _done(["systemctl", "cat", unit]).returncode == 0
 
 
 def run_program(command: list[str], given: str = "", seconds: float = TIMEOUT_S) -> str:
-    """Returns what it printed; `given` is its input. Raises Failure, with what it said."""
+    """Run a command with `given` as its input, and return its output. Raises Failure with the error output."""
     done = _done(command, given, seconds)
     if done.returncode:
         raise Failure(exit_codes.ERROR, f"'{' '.join(command)}' failed", tuple(done.stderr.splitlines()))

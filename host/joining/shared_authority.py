@@ -1,4 +1,4 @@
-"""All members have one authority for remote machines: it is made at first need, and taken from whoever has it."""
+"""Distributes the certificate authority (CA) for remote nodes among the members, creating it on first use."""
 
 from __future__ import annotations
 
@@ -17,21 +17,21 @@ from manage.ground.failure import Failure
 from manage.ground.whole_files import write_whole
 
 _FILES = {CA_KEY: 0o600, CA: 0o644, MEMBER: 0o600}
-"""In the order in which they are written: who has the last one has all."""
+"""The files and their modes, in the order of writing. A node that has the last file has all of them."""
 _TIMEOUT_S = 30.0
 _ABSENT = 66
 _SHOW = f'[ -e "$1/{MEMBER}" ] || exit {_ABSENT}; exec cat "$1/$2"'
 
 
 def share(config: Path, members: Sequence[str], *, in_use: bool) -> list[Finding]:
-    """Let this node and all members have the same. Returns what stood in the way. Raises Failure."""
+    """Give all members the same CA files, and return any remaining problems. Raises Failure."""
     directory, others = config / DIRECTORY, _others(members)
     if not (directory / MEMBER).exists() and not fetch(config, members):
         if in_use:
             text = f"no member that could be asked has {directory}, by which the remote nodes know their cluster"
             return [Finding(text, "start a node that has it, or take it from a backup; with a new one all join again")]
         provide_authority(config)
-    if in_use:  # nobody can tell here which of two is the one that the machines know
+    if in_use:  # Never overwrite a different CA, which may be the one that the remote nodes trust.
         others = [ran.node for ran in run_on(others, _show(directory, CA), _TIMEOUT_S) if ran.code == _ABSENT]
     for name, mode in _FILES.items():
         given = put_file(others, str(directory / name), _read(directory / name), mode, _TIMEOUT_S)
@@ -40,7 +40,7 @@ def share(config: Path, members: Sequence[str], *, in_use: bool) -> list[Finding
 
 
 def give_all(config: Path, members: Sequence[str], files: dict[str, bytes]) -> dict[str, str]:
-    """Replace it on this node and all members; why not, by the name of each that failed. Raises Failure."""
+    """Replace the CA files on all members. Return an error message for each member that failed. Raises Failure."""
     directory, troubles = config / DIRECTORY, dict[str, str]()
     for name, mode in _FILES.items():
         write_whole(directory / name, files[name], mode)
@@ -51,7 +51,7 @@ def give_all(config: Path, members: Sequence[str], files: dict[str, bytes]) -> d
 
 
 def fetch(config: Path, members: Sequence[str]) -> bool:
-    """Take it from the first member that has it; returns whether one has. Raises Failure."""
+    """Copy the CA files from the first member that has them, and return whether any did. Raises Failure."""
     directory = config / DIRECTORY
     for member in _others(members):
         files = {}
@@ -69,7 +69,7 @@ def fetch(config: Path, members: Sequence[str]) -> bool:
 
 
 def compare(config: Path, members: Sequence[str]) -> Iterator[Finding]:
-    """The members that could not connect to a machine which knows this node. Raises Failure."""
+    """Report the members whose CA is missing or differs from this node's. Raises Failure."""
     directory, here = config / DIRECTORY, os.uname().nodename
     if not (directory / MEMBER).exists():
         yield Finding(f"{here} has no certificate for remote nodes", _by_hand(directory, here))

@@ -1,7 +1,6 @@
-"""What is typed on a new machine: a secret, and by which certificate the inviting node is known.
+"""The join token, which consists of a one-time secret and the fingerprint of the inviting node's certificate.
 
-Whoever has it may join once. It has neither 0 nor 1, and a check sum, so that a slip of the hand is told from a wrong
-node before anything is sent.
+Its text form avoids the digits 0 and 1 and includes a checksum, so that a typing error is detected before connecting.
 """
 
 from __future__ import annotations
@@ -13,35 +12,35 @@ from msgspec import Struct
 
 SECRET_BYTES = 12
 FINGERPRINT_BYTES = 16
-"""Of the certificate's SHA-256. To pass for the inviting node, another certificate with the same ones is needed."""
+"""The length of the truncated SHA-256 fingerprint. An impostor would need a certificate with the same prefix."""
 _CHECK_BYTES = 2
 _GROUP = 8
 
 
 class NoToken(ValueError):
-    """A text is none that `JoinToken.text` made; the message says what is wrong with it."""
+    """The text is not a valid join token."""
 
 
 class JoinToken(Struct, frozen=True):
-    """The two halves: `fingerprint` for the new node, `secret` for the inviting one."""
+    """A join token. `fingerprint` authenticates the inviting node, and `secret` authenticates the new node."""
 
     fingerprint: bytes
     secret: bytes
 
     def __repr__(self) -> str:
-        """Without the secret: it may be shown in an error."""
+        """Omit the secret, because the result may appear in an error message."""
         return f"JoinToken({self.fingerprint.hex()})"
 
     @property
     def text(self) -> str:
-        """For people: groups of small letters and digits."""
+        """The token as hyphen-separated groups of lower-case letters and digits."""
         content = self.fingerprint + self.secret
         whole = base64.b32encode(content + _check(content)).decode("ascii").lower()
         return "-".join(whole[start : start + _GROUP] for start in range(0, len(whole), _GROUP))
 
     @classmethod
     def parse(cls, text: str) -> JoinToken:
-        """Read what somebody typed. Raises NoToken."""
+        """Parse a token that a user entered. Raises `NoToken`."""
         letters = "".join(text.split()).replace("-", "").upper().replace("0", "O").replace("1", "L")
         size = FINGERPRINT_BYTES + SECRET_BYTES
         wanted = (size + _CHECK_BYTES) * 8 // 5
@@ -58,7 +57,7 @@ class JoinToken(Struct, frozen=True):
 
 
 def fingerprint_of(certificate: bytes) -> bytes:
-    """What a token has of a certificate (DER)."""
+    """Return the truncated SHA-256 fingerprint of a DER certificate."""
     return hashlib.sha256(certificate).digest()[:FINGERPRINT_BYTES]
 
 

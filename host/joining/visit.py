@@ -1,4 +1,4 @@
-"""One new machine at the gate, from its first message until it is a member or has left."""
+"""The inviting node's side of the join protocol for a new member."""
 
 from __future__ import annotations
 
@@ -27,16 +27,16 @@ from ipc import exit_codes
 from manage.ground.failure import Failure
 
 NEXT_S = 600.0
-"""Between two messages somebody may be asked something."""
+"""The timeout between two messages. It is long because the user may have to answer a prompt."""
 MEMBER_S = 90.0
-"""A node that is started is a member after some seconds, if it is heard."""
+"""How long a started node may take to become a member."""
 SILENT_WAIT_S = 40.0
 """How long a machine that does not understand `Busy` is kept waiting. It gives up after 60 seconds."""
 _LOOK_S = 0.2
 
 
 class Visit:
-    """What the cluster does for a machine that has shown the secret."""
+    """One join attempt by a machine that has presented a valid token."""
 
     def __init__(
         self,
@@ -46,7 +46,7 @@ class Visit:
         admit: Callable[[], None],
         lock: MembershipLock,
     ) -> None:
-        """`admit` is told when the members are about to learn of the node."""
+        """Prepare the join. `admit` is called just before the node is announced to the members."""
         self._cluster = cluster
         self._visitor = visitor
         self._machine = machine
@@ -54,11 +54,11 @@ class Visit:
         self._lock = lock
         self._admitted = False
         self._enlisted = False
-        """Whether the members knew nothing of a node of this name before."""
+        """Whether this join added a new node name, which must be removed again if the join fails."""
         self.is_member = False
 
     def run(self) -> None:
-        """Answer what it asks. Raises Failure, ClientError, OSError, ValueError."""
+        """Handle the machine's requests until it is a member. Raises Failure, ClientError, OSError and ValueError."""
         self._wait_for_lock()
         marker = os.urandom(MARKER_BYTES)
         welcome = self._cluster.welcome(self._machine, marker)
@@ -136,7 +136,7 @@ class Visit:
 
 
 def ends_of(link: LinkOffer, device: str, own: str, other: str) -> PathEnds:
-    """A link as one side sees it, whose device and address these are."""
+    """Return the endpoints of a link from the viewpoint of the side whose address is `own`."""
     of_inviting = link.trial_port or link.port
     port, other_port = (of_inviting, link.port) if own == link.address else (link.port, of_inviting)
     return PathEnds(link.kind, device, own, other, port, link.stream_port, link.group, link.ttl, other_port)

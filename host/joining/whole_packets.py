@@ -1,4 +1,4 @@
-"""Whether whole packets get through to machines that run: by echo requests, as the cluster's own ports are in use."""
+"""Checks whether MTU-sized packets reach running nodes. It uses ICMP echo, since the cluster's ports are in use."""
 
 from __future__ import annotations
 
@@ -22,18 +22,18 @@ _BOTH = _SMALL | _WHOLE
 
 
 class AddressPair(Struct, frozen=True):
-    """From an address of this machine to one of another."""
+    """A network path from a local address to another machine's address."""
 
     own: str
     other: str
-    """With its zone, if it needs one."""
+    """The peer's address, including its IPv6 zone if it needs one."""
     mtu: int
     name: str
-    """Of the other machine."""
+    """The peer's name."""
 
 
 def about_packets(ways: Sequence[AddressPair]) -> Iterator[Finding]:
-    """Ways that carry small packets and no whole ones; nothing is said of those that carry none at all."""
+    """Report the paths that deliver small packets but drop MTU-sized ones. Paths that deliver nothing are ignored."""
     heard = _ask(ways) if ways else []
     for way, sizes in zip(ways, heard, strict=True):
         if sizes == _SMALL:
@@ -45,7 +45,7 @@ def about_packets(ways: Sequence[AddressPair]) -> Iterator[Finding]:
 
 
 def _ask(ways: Sequence[AddressPair]) -> list[int]:
-    """Which sizes were answered on each way."""
+    """Ping each path with small and large packets, and return a bit mask of the sizes that were answered."""
     heard = [0] * len(ways)
     with contextlib.ExitStack() as stack:
         families = {family_of(way.other) for way in ways}
@@ -62,7 +62,7 @@ def _ask(ways: Sequence[AddressPair]) -> list[int]:
 
 
 def _hear(echoes: Sequence[EchoSocket], heard: list[int]) -> None:
-    """Take the answers that come until it is time to ask again."""
+    """Record echo replies in `heard` until the next round is due."""
     by_socket = {echo.socket: echo for echo in echoes}
     until = time.monotonic() + _EVERY_S
     while (left := until - time.monotonic()) > 0:
