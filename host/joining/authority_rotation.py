@@ -27,7 +27,7 @@ from manage.actions.remote_machines import successor
 from manage.backend import Backend
 from manage.ground.failure import Failure
 
-AGAIN = "all members still reach all machines; enter it again when that is mended"
+AGAIN = "all members can still connect to all remote nodes. Fix the following problems and repeat the command"
 AT_ONCE = 32
 
 
@@ -48,32 +48,38 @@ def rotate_authority(config: Path, backend: Backend, tell: Callable[[str], None]
     machines = joined_machines(document)
     if not machines:
         raise Failure(
-            exit_codes.UNAVAILABLE, "the cluster has no remote node: 'crm cluster add --remote NAME' makes one"
+            exit_codes.UNAVAILABLE, "the cluster has no remote nodes. To add one, run 'crm cluster add --remote NAME'"
         )
     if not state.quorate:
-        raise Failure(exit_codes.TRY_AGAIN, "it takes quorum: members that can't be seen would lose their machines")
+        raise Failure(
+            exit_codes.TRY_AGAIN,
+            "cannot rotate the CA without quorum: the unreachable members would lose access to their remote nodes",
+        )
     off = sorted(set(voters(document)) - set(state.members))
     silent = _say_to_all(config, machines, Knock())
     if (off or silent) and not force:
         text = (
-            "nothing was changed, as not all can be told; with -F it is done without them, and they have to join again"
+            "some nodes are unreachable, so nothing was changed. Use 'crm -F' to skip them; they must "
+            "then join the cluster again"
         )
-        raise Failure(exit_codes.UNAVAILABLE, text, (*(f"{name}: it is off" for name in off), *_lines(silent)))
+        raise Failure(exit_codes.UNAVAILABLE, text, (*(f"{name}: offline" for name in off), *_lines(silent)))
     machines = [each for each in machines if each.name not in silent]
 
     authority, files = successor(config)
     _all_did(_say_to_all(config, machines, Trust(authority, alone=False)))
-    tell(f"a new authority is known to {', '.join(each.name for each in machines) or 'no machine'}")
+    tell(f"the new CA is now trusted by {', '.join(each.name for each in machines) or 'no remote node'}")
     _all_did(give_all(config, state.members, files))
-    tell(f"its certificate is used by {', '.join(state.members)}")
+    tell(f"the new member certificate is now used by {', '.join(state.members)}")
     _all_did(_say_to_all(config, machines, Trust(authority, alone=True)))
-    tell("the machines obey no other")
+    tell("the remote nodes no longer trust the old CA")
     return LeftOut(off, sorted(silent))
 
 
 def _all_did(troubles: dict[str, str]) -> None:
     if troubles:
-        raise Failure(exit_codes.ERROR, f"not all could change their certificates; {AGAIN}", _lines(troubles))
+        raise Failure(
+            exit_codes.ERROR, f"some nodes could not update their certificates, but {AGAIN}", _lines(troubles)
+        )
 
 
 def _lines(troubles: dict[str, str]) -> tuple[str, ...]:

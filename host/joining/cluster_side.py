@@ -54,20 +54,28 @@ class ClusterSide:
         copy, members = read_copy(self._backend), self._backend.client().state().members
         if new.name in members:
             text = (
-                f"a node called {new.name} is in the cluster: give this machine another name (hostnamectl set-hostname)"
+                f"the cluster already has an online node named {new.name}. Rename this machine with "
+                "'hostnamectl set-hostname NAME'"
             )
             raise Failure(exit_codes.EXISTS, text)
         links = tuple(self.links())
         if not new.knows_ipv6 and any(is_ipv6(link.address) for link in links):
-            text = f"the cluster has a link of IPv6, and the version on {new.name} knows only IPv4"
-            raise Failure(exit_codes.CONFIG, f"{text}: install that of the cluster's nodes")
+            text = f"the cluster has an IPv6 link, but the Pacekeeper version on {new.name} supports only IPv4"
+            raise Failure(exit_codes.CONFIG, f"{text}. Install the same version as on the cluster nodes")
         engine = self._config().engine
         if engine == "corosync" and "corosync" not in (new.of_corosync or ()):
-            way = "install the version of the cluster's nodes" if new.of_corosync is None else corosync_here.INSTALL
-            raise Failure(exit_codes.NOT_INSTALLED, f"the cluster's engine is Corosync, and {new.name} has none: {way}")
+            way = (
+                ("install the same Pacekeeper version as on the cluster nodes")
+                if new.of_corosync is None
+                else corosync_here.INSTALL
+            )
+            raise Failure(
+                exit_codes.NOT_INSTALLED, f"the cluster uses Corosync, which is not available on {new.name}: {way}"
+            )
         if new.name in remote_names(self._backend.parsed()):
             text = (
-                f"{new.name} is a remote node of the cluster: 'crm cluster remove {new.name}' on a member comes first"
+                f"{new.name} is already a remote node of the cluster. Run 'crm cluster remove "
+                f"{new.name}' on a member first"
             )
             raise Failure(exit_codes.EXISTS, text)
         names = [e.get("value", "") for e in descendants(copy.cib) if e.get("name") == "cluster-name"]
@@ -102,8 +110,8 @@ class ClusterSide:
     def _about(self, new: Machine, known: Sequence[str]) -> Iterator[Finding]:
         other = same_but_for_case(known, new.name)
         if other:
-            text = f"{new.name} differs from the node {other} in upper and lower case alone"
-            yield Finding(text, "hostnamectl set-hostname NAME, with another name")
+            text = f"the name {new.name} differs from the existing node {other} only in case"
+            yield Finding(text, "run 'hostnamectl set-hostname NAME' with a different name")
         own = [interface.address for interface in new.interfaces]
         yield from about_resolving(os.uname().nodename, new.name, addresses_of(new.name), own)
         if self._is_on_corosync:
@@ -114,8 +122,12 @@ class ClusterSide:
                 return  # Any heartbeats come from the machine's own Corosync, which the join stops.
         heard = [link.name for link in ask_status(self._directories).links if new.name in link.peers_heard]
         if heard:
-            text = f"another machine called {new.name} is heard ({', '.join(heard)})"
-            yield Finding(text, "switch it off, or stop the cluster on it: 'crm cluster stop'")
+            text = f"another machine named {new.name} is sending heartbeats ({', '.join(heard)})"
+            yield Finding(
+                text,
+                "power it off, or run 'crm cluster stop' on it. Two machines with one name can run a "
+                "resource twice and corrupt data",
+            )
 
     def links(self) -> list[LinkOffer]:
         """Return the cluster's links, with this node's interfaces and addresses."""
@@ -136,7 +148,7 @@ class ClusterSide:
         result = read_ha_cf(self._directories.config / HA_CF, os.uname().nodename)
         if result.config is None:
             raise Failure(
-                exit_codes.CONFIG, f"{self._directories.config / HA_CF} has errors: 'heartbeat check' shows them"
+                exit_codes.CONFIG, f"{self._directories.config / HA_CF} has errors. Run 'heartbeat check' for details"
             )
         return result.config
 

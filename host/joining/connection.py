@@ -91,7 +91,9 @@ class Host:
         if isinstance(answer, Busy):
             raise BusyThere(answer.holder)
         if not isinstance(answer, kind):
-            raise Unreachable(f"it answered with {type(answer).__name__}, expected {kind.__name__}")
+            raise Unreachable(
+                f"unexpected reply {type(answer).__name__} from the inviting node; expected {kind.__name__}"
+            )
         return answer
 
     def __enter__(self) -> Host:
@@ -129,5 +131,8 @@ def connect(address: str, port: int, token: JoinToken) -> Host:
         raise
     if fingerprint_of(secured.getpeercert(binary_form=True) or b"") != token.fingerprint:
         secured.close()
-        raise NotTrusted(f"what answers at {address}, port {port}, is not the node that printed this token")
+        raise NotTrusted(
+            f"the server at {address}, port {port}, did not issue this token. Use the exact command that "
+            "'crm cluster add' printed"
+        )
     return Host(secured)

@@ -67,6 +67,6 @@ def _wait_until_it_runs(backend: Backend) -> None:
         except BackendError as error:
             why = error.text  # the controller is starting
         if time.monotonic() > until:
-            text = f"the cluster was started, and does not work after {RUNS_S_MAX:.0f} s: {why}"
-            raise Failure(exit_codes.TIMEOUT, text, ("its log says more: /var/log/pacekeeper/ha-log",))
+            text = f"the cluster was started but is not ready after {RUNS_S_MAX:.0f} s: {why}"
+            raise Failure(exit_codes.TIMEOUT, text, ("See /var/log/pacekeeper/ha-log for details.",))
         time.sleep(_LOOK_S)

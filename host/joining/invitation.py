@@ -40,26 +40,29 @@ class Invitation:
         """Validate a join attempt. Return an empty string if it may proceed, or else the reason for rejecting it."""
         if not hmac.compare_digest(secret, self._secret):
             self._tries = max(0, self._tries - 1)
-            return "the token is wrong, or was for another invitation: 'crm cluster add' makes a new one"
+            return (
+                "the token is wrong or belongs to another invitation. Run 'crm cluster add' on a member to "
+                "get a new one"
+            )
         if self.joined:
-            return f"the token was used by {self.joined}: 'crm cluster add' makes a new one"
+            return f"the token was already used by {self.joined}. Run 'crm cluster add' on a member to get a new one"
         if self.ended(now):
-            return "the token is no more valid: 'crm cluster add' makes a new one"
+            return "the token is no longer valid. Run 'crm cluster add' on a member to get a new one"
         if self._inside:
-            return f"{self._inside} is joining with this token at the moment: try again when that is over"
+            return f"{self._inside} is currently joining with this token. Try again when that attempt has ended"
         if self._name and name != self._name:
-            return f"the token is for the node {self._name}, and this machine is called {name}"
+            return f"the token is for node {self._name}, but this machine is named {name}"
         self._inside = name
         return ""
 
     def admit(self) -> None:
         """Bind the token to the joining node, before that node is announced to the members."""
-        assert self._inside, "somebody is inside"
+        assert self._inside, "a join must be in progress"
         self._name = self._inside
 
     def left(self, is_member: bool) -> None:
         """Record the end of the current join attempt, and consume the token if it succeeded."""
-        assert self._inside, "somebody was inside"
+        assert self._inside, "a join must be in progress"
         if is_member:
             self.joined = self._inside
         self._inside = ""
@@ -75,5 +78,5 @@ class Invitation:
         if self.joined:
             return f"{self.joined} has joined"
         if not self._tries:
-            return f"{TRIES} wrong tokens were shown"
-        return "its time is over" if now >= self._until else ""
+            return f"{TRIES} wrong tokens were received"
+        return "it expired or was withdrawn" if now >= self._until else ""

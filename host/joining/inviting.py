@@ -37,7 +37,7 @@ def invite(address: str, minutes: int, name: str = "", kind: Kind = "member") ->
     with gate.stdout, gate.stderr:
         said = gate.stdout.readline().split()
         if len(said) != 2:
-            raise Failure(exit_codes.ERROR, "nobody can be let in", tuple(gate.stderr.read().splitlines()))
+            raise Failure(exit_codes.ERROR, "cannot create the invitation", tuple(gate.stderr.read().splitlines()))
     gate.returncode = 0  # The process is detached, so Popen must not wait for it.
     port, token = said
     place = address if int(port) == PORT_DEFAULT else with_port(address, int(port))

@@ -18,14 +18,14 @@ CLOCKS_MS_MAX = 2000
 
 def about_name(name: str) -> Iterator[Finding]:
     """Report a host name that is not a valid node name."""
-    rename = "hostnamectl set-hostname NAME"
+    rename = "run 'hostnamectl set-hostname NAME' with a unique, valid name"
     if name.partition(".")[0] in ("localhost", "(none)", ""):
-        yield Finding(f"this machine is called '{name}', which every machine calls itself", rename)
+        yield Finding(f"the host name '{name}' is not unique and cannot be a node name", rename)
         return
     try:
         node_name(name)
     except BadValue as error:
-        yield Finding(f"this machine is called '{name}'; expected {error.expected}", rename)
+        yield Finding(f"the host name '{name}' is not a valid node name; expected {error.expected}", rename)
 
 
 def about_resolving(where: str, name: str, found: Sequence[str], own: Sequence[str]) -> Iterator[Finding]:
@@ -36,15 +36,15 @@ def about_resolving(where: str, name: str, found: Sequence[str], own: Sequence[s
     lasting = [address for address in own if not is_link_local(address)]
     found = [address for address in found if is_ipv6(address) in map(is_ipv6, lasting)]
     if found and not set(found) & set(own):
-        text = f"on {where} the name {name} leads to {', '.join(found)}, and that is not {name}"
-        yield Finding(text, f"put '{lasting[0]} {name}' into /etc/hosts on {where}")
+        text = f"on {where}, the name {name} resolves to {', '.join(found)}, which does not belong to {name}"
+        yield Finding(text, f"add '{lasting[0]} {name}' to /etc/hosts on {where}, and remove any wrong entry")
 
 
 def about_versions(new: Machine, old: Machine) -> Iterator[Finding]:
     """Warn about different versions, which are compatible but should be mixed only during a rolling upgrade."""
     if new.version != old.version:
-        text = f"{new.name} has version {new.version}, {old.name} has {old.version}: they work together"
-        yield Finding(text, "install the newer one on both when there is time", refuses=False)
+        text = f"{new.name} runs version {new.version}, but {old.name} runs {old.version} (the versions are compatible)"
+        yield Finding(text, "upgrade the older node when convenient; see 'crm help manual upgrade'", refuses=False)
 
 
 def about_clocks(new: Machine, old: Machine, travelled_ms: int) -> Iterator[Finding]:
@@ -52,7 +52,7 @@ def about_clocks(new: Machine, old: Machine, travelled_ms: int) -> Iterator[Find
     apart = abs(new.clock_ms + travelled_ms // 2 - old.clock_ms)
     if apart - travelled_ms > CLOCKS_MS_MAX:
         text = f"the clocks of {new.name} and {old.name} differ by {in_words(round(apart / 1000))}"
-        yield Finding(text, f"have both set by the network: {this_family().install('chrony')}")
+        yield Finding(text, f"run '{this_family().install('chrony')}' on both to synchronise them with NTP")
 
 
 def about_pending_edits(inviting: str, trials: Mapping[str, FilesTaken]) -> Iterator[Finding]:
@@ -77,20 +77,24 @@ def about_paths(
     for link, here, there, mtu in zip(links, at_new, at_old, mtus, strict=True):
         place = f"{link.kind} {link.device} of {old} ({link.address})"
         opened = f"UDP and TCP port {link.port}" if link.port == link.stream_port else f"UDP port {link.port}"
-        way_out = f"open {opened} in the firewalls of both"
+        way_out = f"open {opened} in the firewalls of both machines"
         if not here.small and not there.small:
-            yield Finding(f"no datagram gets through between {new} and {old} on UDP port {link.port}, {place}", way_out)
+            yield Finding(f"no packets get through between {new} and {old} on UDP port {link.port}, {place}", way_out)
             continue
         for heard, sender, receiver, size in ((here, old, new, link.mtu), (there, new, old, mtu)):
             if not heard.small:
-                text = f"datagrams from {sender} do not reach {receiver} on UDP port {link.port}, {place}"
+                text = f"packets from {sender} do not reach {receiver} on UDP port {link.port}, {place}"
                 yield Finding(text, f"open UDP port {link.port} in the firewall of {receiver}")
             elif not heard.whole:
                 text = f"packets of {size} bytes, the MTU of {sender}, do not reach {receiver}: {place}"
-                yield Finding(text, "give both interfaces the MTU that the network between them carries")
+                yield Finding(
+                    text,
+                    "run 'ip link set DEVICE mtu SIZE' on both machines, with the MTU that the network "
+                    "between them supports",
+                )
         for heard, sender, receiver in ((here, new, old), (there, old, new)):
             if not heard.stream:
-                text = f"{sender} can't connect to TCP port {link.stream_port} of {receiver}, {place}"
+                text = f"{sender} cannot connect to TCP port {link.stream_port} of {receiver}, {place}"
                 yield Finding(text, f"open TCP port {link.stream_port} in the firewall of {receiver}")
 
 

@@ -81,7 +81,10 @@ def examine(host: Host, token: JoinToken, tell: Callable[[str], None]) -> JoinFi
 def _interfaces(here: Machine, welcome: Welcome, reached: str) -> tuple[Interface, ...]:
     """Return the local interface for each cluster link. Raises Failure if one is missing, even for a forced join."""
     if not welcome.links:
-        raise Failure(exit_codes.CONFIG, f"{welcome.machine.name} has no link that is up: 'heartbeat status' there")
+        raise Failure(
+            exit_codes.CONFIG,
+            f"no cluster link is up on {welcome.machine.name}. Run 'heartbeat status' there for details",
+        )
     zones = {without_zone(reached): zone_of(reached)}
     found = [
         interface_for(link, here.interfaces, own_address_to(link.address), zones.get(link.address, ""))
@@ -90,9 +93,12 @@ def _interfaces(here: Machine, welcome: Welcome, reached: str) -> tuple[Interfac
     missing = [link for link, interface in zip(welcome.links, found, strict=True) if interface is None]
     if missing:
         links = ", ".join(f"{link.kind} {link.device} ({link.address}/{link.prefix})" for link in missing)
-        text = f"{here.name} has no address from which it reaches {links} of {welcome.machine.name}: give it one there"
+        text = (
+            f"{here.name} has no address from which it can reach {links} of {welcome.machine.name}. "
+            "Configure an address in that network"
+        )
         if any(is_link_local(link.address) for link in missing):
-            text += "; the interface of a link-local address is found by the same name as there"
+            text += ". For a link-local address, the interface must have the same name on both machines"
         raise Failure(exit_codes.CONFIG, text)
     return tuple(interface for interface in found if interface is not None)
 
@@ -102,7 +108,9 @@ def _about(here: Machine, welcome: Welcome, travelled_ms: int) -> Iterator[Findi
     yield from about_clocks(here, welcome.machine, travelled_ms)
     if welcome.watchdog and not os.path.exists(welcome.watchdog):
         text = f"the cluster uses watchdog fencing, but {here.name} has no {welcome.watchdog} and could not be fenced"
-        yield Finding(text, "load the driver of its watchdog")
+        yield Finding(
+            text, "load the driver for its hardware watchdog with 'modprobe DRIVER'; see 'crm help manual fencing'"
+        )
     for member in welcome.members:
         yield from about_resolving(here.name, member.name, addresses_of(member.name), member.addresses)
 

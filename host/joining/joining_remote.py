@@ -16,12 +16,12 @@ def join_as_remote(host: Host, offer: RemoteOffer, entrance: JoinFiles, tell: Ca
     directories = NodeDirectories.from_environment()
     ran_before = bool(remote_service.process(directories))
     if ran_before:
-        tell("stopping this remote node, whose services move away")
+        tell("stopping this remote node; its services will move to other nodes")
         remote_service.stop(directories)
     try:
         admitted = host.ask(LetIn(()), Admitted)
         entrance.put([*admitted.files, *remote_service.settings_for(offer.port)])
-        tell(f"starting this remote node, and trying the way from the cluster to its TCP port {offer.port}")
+        tell(f"starting this remote node and checking that the cluster can reach its TCP port {offer.port}")
         remote_service.start(directories)
         host.ask(Running(), Joined)
     except BaseException:

@@ -88,7 +88,12 @@ class JoinListener:
         visit = self._visit(visitor, knock.machine)
         try:
             if knock.protocol != PROTOCOL:
-                visitor.answer(Refused("it can't join with its version: install that of the cluster's nodes"))
+                visitor.answer(
+                    Refused(
+                        "this Pacekeeper version uses an incompatible join protocol. Install the same version "
+                        "as on the cluster nodes"
+                    )
+                )
             else:
                 visit.run()
         except OSError as error:
@@ -149,7 +154,7 @@ def _listen() -> socket.socket:
                 return socket.create_server(("", port), family=socket.AF_INET6, dualstack_ipv6=True)
             return socket.create_server(("", port))
     text = f"no TCP port from {PORT_DEFAULT} to {PORT_DEFAULT + PORTS - 1} is free"
-    raise Failure(exit_codes.UNAVAILABLE, f"{text}: 'crm cluster add --withdraw' ends invitations that were not used")
+    raise Failure(exit_codes.UNAVAILABLE, f"{text}. Run 'crm cluster add --withdraw' to cancel unused invitations")
 
 
 @contextlib.contextmanager

@@ -83,25 +83,29 @@ def other_software(
     running = sorted({_OTHERS[name] for name in _processes(root) if name in _OTHERS})
     running = [service for service in running if not (but_corosync and service == "corosync")]
     for service in running:
-        yield Finding(f"{service} runs on this machine: two clusters would start the same things", _stop(service))
+        yield Finding(
+            f"{service} is running on this machine, and two cluster managers could run a resource twice and "
+            "corrupt data",
+            _stop(service),
+        )
     for service in ("pacemaker",) if but_corosync else ("corosync", "pacemaker"):
         if not only_running and service not in running and _is_enabled(service, root):
-            yield Finding(f"{service} will start with this machine", _stop(service))
+            yield Finding(f"{service} is enabled and will start at boot", _stop(service))
 
 
 def in_the_way_of_remote(port: int, root: Path = Path("/")) -> Iterator[Finding]:
     """Report anything that would prevent the remote daemon, which must be stopped, from listening on `port`."""
     if _is_enabled("pacemaker_remote", root):
-        yield Finding("pacemaker_remote will start with this machine", _stop("pacemaker_remote"))
+        yield Finding("pacemaker_remote is enabled and will start at boot", _stop("pacemaker_remote"))
     try:
         socket.create_server(("", port)).close()
     except OSError as error:
-        way_out = f"'ss -ltnp' names who has it; if that is Pacemaker's executor: {_stop('pacemaker_remote')}"
-        yield Finding(f"TCP port {port} can't be opened on this machine ({os.strerror(error.errno or 0)})", way_out)
+        way_out = f"find the process with 'ss -ltnp'. If it is Pacemaker Remote, {_stop('pacemaker_remote')}"
+        yield Finding(f"cannot listen on TCP port {port} on this machine ({os.strerror(error.errno or 0)})", way_out)
 
 
 def _stop(service: str) -> str:
-    return f"systemctl disable --now {service}"
+    return f"run 'systemctl disable --now {service}', which also stops any resources that it runs here"
 
 
 def _processes(root: Path) -> Iterator[str]:

@@ -35,7 +35,7 @@ def ha_cf(
     writer: str = "crm cluster init",
 ) -> str:
     """Return the ha.cf of a new cluster with one node."""
-    lines = [f"# Written by '{writer}'. 'heartbeat check' says what is wrong in it."]
+    lines = [f"# Written by '{writer}'. Run 'heartbeat check' after editing this file."]
     times = _TIMES.format(
         keepalive=deadtime_s * 1000 // 6,
         warntime=deadtime_s * 500,
@@ -51,10 +51,10 @@ def ha_cf(
 
 def ha_cf_on_corosync() -> str:
     """Return the ha.cf of a new cluster that uses Corosync."""
-    return f"# Written by 'crm cluster init'. 'heartbeat check' says what is wrong in it.\n{_ON_COROSYNC}"
+    return f"# Written by 'crm cluster init'. Run 'heartbeat check' after editing this file.\n{_ON_COROSYNC}"
 
 
 def authkeys(secret: bytes) -> str:
     """Return an authkeys file that uses the random bytes `secret` as the cluster key."""
-    assert len(secret) >= 32, "nobody can guess it"
+    assert len(secret) >= 32, "the key must have at least 256 bits"
     return f"auth 1\n1 aes256-gcm {secret.hex()}\n"

@@ -77,7 +77,7 @@ def shared_files(directories: NodeDirectories) -> Iterator[File]:
                     content = path.read_bytes()
                     size += len(content)
                     if size > FILES_BYTES_MAX // 2:
-                        text = f"the files in {root / name} are more than a new node can be given: copy them by hand"
+                        text = f"the files in {root / name} are too large to send to a new node. Copy them manually"
                         raise Failure(exit_codes.ERROR, text)
                     yield File(place, str(path.relative_to(root)), content, path.stat().st_mode & 0o777)
     except OSError as error:
@@ -158,7 +158,9 @@ class JoinFiles:
         try:
             return msgspec.json.decode(self._path.read_bytes(), type=_Notes)
         except (OSError, msgspec.MsgspecError) as error:
-            text = f"{self._path} can't be read ({error}): it says what an interrupted join has done; remove it"
+            text = (
+                f"cannot read {self._path}, the journal of an interrupted join ({error}). Remove the file and try again"
+            )
             raise Failure(exit_codes.CONFIG, text) from None
 
     def _directory(self, place: Place) -> Path:
@@ -196,5 +198,5 @@ def _inside(name: str) -> str:
     """Return a normalised relative path. Raises Failure if it could lead outside its directory."""
     path = PurePosixPath(name)
     if path.is_absolute() or ".." in path.parts or not path.parts or "\0" in name:
-        raise Failure(exit_codes.PROTOCOL, f"the inviting node sent a file with the name {name!r}")
+        raise Failure(exit_codes.PROTOCOL, f"the inviting node sent a file with the invalid name {name!r}")
     return os.fspath(path)

@@ -56,9 +56,13 @@ def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Fin
     `has_device` is whether corosync-qdevice is installed.
     """
     if not (key := ring_files.key_file(root)).is_relative_to(ring_files.DIRECTORY):
-        yield Finding(f"Corosync's key is {key}, which does not come along", f"copy it to {name}", refuses=False)
+        yield Finding(
+            f"Corosync's key file {key} is not copied automatically",
+            f"run 'scp -p {key} root@{name}:{key}' on a member",
+            refuses=False,
+        )
     if root.below("quorum.device") and not has_device:
-        text = f"the cluster has a quorum device, and {name} has not its daemon"
+        text = f"the cluster has a quorum device, but corosync-qdevice is not installed on {name}"
         yield Finding(text, this_family().install("corosync-qdevice"))
 
 
@@ -82,7 +86,7 @@ def offers(root: Section, interfaces: Sequence[Interface], stream_port: int) -> 
         fitting = [pair for pair in there if pair[0] == pair[1].address]
         fitting += [pair for pair in there if ip_address(pair[0]) in pair[1].network]
         if not fitting:
-            raise Failure(exit_codes.CONFIG, f"link {link} of Corosync is down: no interface here has {word}")
+            raise Failure(exit_codes.CONFIG, f"Corosync link {link} is down: no local interface has the address {word}")
         address, interface = fitting[0]
         place = (interface.device, address, interface.prefix, interface.mtu)
         found.append(LinkOffer("ucast", *place, ports[link], stream_port, trial_port=_free(address, ports[link])))

@@ -72,7 +72,7 @@ def start(directories: NodeDirectories) -> None:
 
 
 def _no_start(log: str) -> Failure:
-    return Failure(exit_codes.ERROR, "pacekeeper-remoted does not start", (f"its log says why: {log}",))
+    return Failure(exit_codes.ERROR, "pacekeeper-remoted failed to start", (f"For details, see: {log}",))
 
 
 def _start_alone(directories: NodeDirectories) -> subprocess.Popen[bytes]:
@@ -99,7 +99,7 @@ def _start_alone(directories: NodeDirectories) -> subprocess.Popen[bytes]:
                 umask=0o022,
             )
     except OSError as error:
-        raise Failure(exit_codes.ERROR, f"pacekeeper-remoted can't be started: {error}") from None
+        raise Failure(exit_codes.ERROR, f"cannot start pacekeeper-remoted: {error}") from None
 
 
 def stop(directories: NodeDirectories) -> None:
@@ -120,7 +120,7 @@ def stop(directories: NodeDirectories) -> None:
     except PermissionError:
         raise Failure(exit_codes.NO_PERMISSION, "only root can stop pacekeeper-remoted") from None
     if not has_ended:
-        raise Failure(exit_codes.TIMEOUT, f"pacekeeper-remoted was told to stop, and still runs (process {number})")
+        raise Failure(exit_codes.TIMEOUT, f"timed out waiting for pacekeeper-remoted to stop (process {number})")
 
 
 def enable(wanted: bool) -> bool:

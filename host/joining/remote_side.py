@@ -42,20 +42,21 @@ def remote_names(document: Document) -> set[str]:
 def refuse_name(document: Document, name: str, *, guest: bool) -> None:
     """Raise Failure if a name cannot be used for a remote or guest node."""
     if name in voters(document):
-        text = f"{name} is a member of the cluster: 'crm cluster remove {name}' takes it out first"
+        text = f"{name} is a member of the cluster. To make it a remote node, run 'crm cluster remove {name}' first"
         raise Failure(exit_codes.EXISTS, text)
     remotes = remote_nodes(document)
     if other := same_but_for_case([*(node.uname for node in nodes(document)), *remotes], name):
-        raise Failure(exit_codes.EXISTS, f"{name} differs from the node {other} in upper and lower case alone")
+        raise Failure(exit_codes.EXISTS, f"the name {name} differs from the existing node {other} only in case")
     if name in remotes:
         if guest and not remotes[name].launcher:
-            raise Failure(exit_codes.EXISTS, f"{name} is a remote node and no guest: leave out --guest")
+            raise Failure(exit_codes.EXISTS, f"{name} is configured as a remote node, not a guest node. Omit --guest")
         return
     configuration = document.root.find("configuration")
     for element in descendants(configuration) if configuration is not None else ():
         if element.get("id") == name and (element.tag != "node" or element.get("uname") != name):
             text = (
-                f"'{name}' is the id of a {tag_of(element)}, and a remote node's connection needs it: take another name"
+                f"'{name}' is already the id of a {tag_of(element)}, so the remote node's connection "
+                "resource cannot use it. Choose another name"
             )
             raise Failure(exit_codes.EXISTS, text)
 
@@ -64,10 +65,10 @@ def refuse_earlier_versions(backend: Backend) -> None:
     """Raise Failure unless there is a DC and all members support remote nodes."""
     state = backend.client().state()
     if not state.dc:
-        raise Failure(exit_codes.TRY_AGAIN, "the cluster has no DC at the moment: try again in some seconds")
+        raise Failure(exit_codes.TRY_AGAIN, "the cluster currently has no DC. Try again in a few seconds")
     if REMOTE_NODES not in state.all_know:
-        text = "not all members have joined, or are of a version that runs remote nodes"
-        raise Failure(exit_codes.UNAVAILABLE, f"{text}: 'crm cluster check' names their versions")
+        text = "some members are still joining, or run a version that does not support remote nodes"
+        raise Failure(exit_codes.UNAVAILABLE, f"{text}. Run 'crm cluster check' to compare their versions")
 
 
 def enter(copy: WorkingCopy, name: str, certificate: str, connection_to: str) -> None:
@@ -97,7 +98,10 @@ class RemoteSide:
     def welcome(self, new: Machine) -> Welcome:
         """Return the first reply to the new machine, including any problems found with it."""
         if not new.knows_remote:
-            text = f"the version on {new.name} can't be a remote node: install that of the cluster's nodes"
+            text = (
+                f"the Pacekeeper version on {new.name} cannot run as a remote node. Install the same version "
+                "as on the cluster nodes"
+            )
             raise Failure(exit_codes.CONFIG, text)
         document, known = self._checked()
         names = [e.get("value", "") for e in descendants(document.root) if e.get("name") == "cluster-name"]
@@ -135,13 +139,13 @@ class RemoteSide:
         place, until = self._place(known), time.monotonic() + ANSWERS_S
         while trouble := self._trouble(place):
             if time.monotonic() > until:
-                text = f"{this_machine().name} can't connect to {self.name} at {place.host} ({trouble}):"
+                text = f"{this_machine().name} cannot connect to {self.name} at {place.host} ({trouble}):"
                 ways = [f"open TCP port {place.port} for all members in the firewall of {self.name}"]
                 if known is not None and place.host != self._address:
                     setting = (
                         f"meta {known.launcher} set remote-addr" if known.launcher else f"param {self.name} set server"
                     )
-                    ways.append(f"or, if its address is another one now: crm resource {setting} {self._address}")
+                    ways.append(f"or, if its address has changed, run 'crm resource {setting} {self._address}'")
                 raise Failure(exit_codes.UNAVAILABLE, text, ("; ".join(ways),))
             time.sleep(0.2)
 
@@ -154,13 +158,15 @@ class RemoteSide:
         except UnusableFile as error:
             raise Failure(exit_codes.CONFIG, str(error)) from None
         except ssl.SSLError:
-            return "something else answers there"
+            return "the TLS handshake failed"
         except (OSError, UnicodeError, OverflowError) as error:
             return getattr(error, "strerror", "") or str(error)
-        return "" if shown == self._certificate else "another machine answers there"
+        return "" if shown == self._certificate else "the server has another machine's certificate"
 
 
 def _about(new: Machine, document: Document) -> Iterator[Finding]:
     if new.name in voters(document):
-        text = f"this machine is called {new.name}, like a member of the cluster: agents would take it for that one"
-        yield Finding(text, "hostnamectl set-hostname NAME")
+        text = (
+            f"the host name {new.name} is also the name of a cluster member, so resource agents would confuse the two"
+        )
+        yield Finding(text, "run 'hostnamectl set-hostname NAME' with a different name")

@@ -32,4 +32,7 @@ class RemoteVisit:
     def _expect(self, kind: type) -> None:
         heard = self._visitor.hear(NEXT_S)
         if not isinstance(heard, kind):
-            raise Failure(exit_codes.PROTOCOL, f"it said {type(heard).__name__}, expected {kind.__name__}")
+            raise Failure(
+                exit_codes.PROTOCOL,
+                f"unexpected message {type(heard).__name__} from the joining node; expected {kind.__name__}",
+            )

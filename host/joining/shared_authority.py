@@ -28,8 +28,14 @@ def share(config: Path, members: Sequence[str], *, in_use: bool) -> list[Finding
     directory, others = config / DIRECTORY, _others(members)
     if not (directory / MEMBER).exists() and not fetch(config, members):
         if in_use:
-            text = f"no member that could be asked has {directory}, by which the remote nodes know their cluster"
-            return [Finding(text, "start a node that has it, or take it from a backup; with a new one all join again")]
+            text = f"no reachable member has {directory}, which holds the certificates that the remote nodes trust"
+            return [
+                Finding(
+                    text,
+                    "start a node that has this directory, or restore it from a backup. With a new CA, all "
+                    "remote nodes must join again",
+                )
+            ]
         provide_authority(config)
     if in_use:  # Never overwrite a different CA, which may be the one that the remote nodes trust.
         others = [ran.node for ran in run_on(others, _show(directory, CA), _TIMEOUT_S) if ran.code == _ABSENT]
@@ -79,15 +85,19 @@ def compare(config: Path, members: Sequence[str]) -> Iterator[Finding]:
         if ran.code == _ABSENT:
             yield Finding(f"{ran.node} has no certificate for remote nodes", _by_hand(directory, ran.node))
         elif ran.code:
-            text = f"whether {ran.node} has the certificate for remote nodes can't be seen ({why(ran)})"
+            text = f"cannot check whether {ran.node} has the certificate for remote nodes ({why(ran)})"
             yield Finding(text, _by_hand(directory, ran.node))
         elif ran.out != own:
             text = f"{ran.node} and {here} have different certificates for remote nodes"
-            yield Finding(text, f"remove {directory} on the one that can't connect to them; it takes the other's")
+            yield Finding(
+                text,
+                f"remove {directory} only on the member that cannot connect to the remote nodes, so that it "
+                "fetches the other member's copy",
+            )
 
 
 def _by_hand(directory: Path, node: str) -> str:
-    return f"on a node that has it: scp -rp {directory} root@{node}:{directory.parent}/"
+    return f"run 'scp -rp {directory} root@{node}:{directory.parent}/' on a member that has the certificate"
 
 
 def _others(members: Sequence[str]) -> list[str]:

@@ -45,14 +45,14 @@ class JoinToken(Struct, frozen=True):
         size = FINGERPRINT_BYTES + SECRET_BYTES
         wanted = (size + _CHECK_BYTES) * 8 // 5
         if len(letters) != wanted:
-            raise NoToken(f"it has {len(letters)} letters and digits; expected {wanted}, as 'crm cluster add' prints")
+            raise NoToken(f"it has {len(letters)} letters and digits, but a token from 'crm cluster add' has {wanted}")
         try:
             whole = base64.b32decode(letters)
         except ValueError:
-            raise NoToken("it has characters that are in no token; expected letters and the digits 2 to 7") from None
+            raise NoToken("it contains invalid characters; expected letters and the digits 2 to 7") from None
         content = whole[:size]
         if whole[size:] != _check(content):
-            raise NoToken("there is a slip in it: compare it with what 'crm cluster add' printed")
+            raise NoToken("its checksum is wrong. Compare it with the output of 'crm cluster add'")
         return cls(content[:FINGERPRINT_BYTES], content[FINGERPRINT_BYTES:])
 
 

@@ -70,14 +70,15 @@ class Visit:
                 case LetIn(addresses, replaces, force):
                     if welcome.replaceable and not replaces:
                         raise Failure(
-                            exit_codes.EXISTS, f"there is a node {self._machine.name}, which was not to be replaced"
+                            exit_codes.EXISTS,
+                            f"node {self._machine.name} already exists, and its replacement was not confirmed",
                         )
                     links = list(zip(welcome.links, addresses, strict=True))
                     self._let_in(links, is_new=not welcome.replaceable, force=force)
                 case Running():
                     self._wait_for_member()
                 case _:
-                    raise ValueError("a second first message")
+                    raise ValueError("unexpected second Knock message")
 
     def _wait_for_lock(self) -> None:
         """Take the lock before the welcome, because another join changes the members and ports that it lists."""
@@ -87,7 +88,7 @@ class Visit:
             if self._machine.can_wait:
                 self._visitor.answer(Busy(holder))
                 if not isinstance(self._visitor.hear(NEXT_S), Knock):
-                    raise ValueError("expected the first message again")
+                    raise ValueError("expected another Knock message")
             elif time.monotonic() >= until:
                 raise Failure(exit_codes.TRY_AGAIN, f"{holder} is in progress: try again when it has finished")
 
@@ -113,13 +114,15 @@ class Visit:
     def _wait_for_member(self) -> None:
         name = self._machine.name
         if not self._admitted:
-            raise Failure(exit_codes.PROTOCOL, "it did not ask to be let in")
+            raise Failure(
+                exit_codes.PROTOCOL, "the joining node reported that it had started before requesting admission"
+            )
         until = time.monotonic() + MEMBER_S
         while not self._cluster.is_member(name):
             if time.monotonic() > until:
                 raise Failure(exit_codes.TIMEOUT, f"{name} has not become a member within {MEMBER_S:.0f} s")
             if self._visitor.has_left(_LOOK_S):
-                raise ConnectionError("it left")
+                raise ConnectionError("the joining node closed the connection")
         self._cluster.give_vote(name)
         self.is_member = True
         self._visitor.answer(Joined())

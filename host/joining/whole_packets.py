@@ -38,9 +38,9 @@ def about_packets(ways: Sequence[AddressPair]) -> Iterator[Finding]:
     for way, sizes in zip(ways, heard, strict=True):
         if sizes == _SMALL:
             other = f"{way.name} ({without_zone(way.other)})"
-            text = f"packets of {way.mtu} bytes, the MTU here, do not get through to {other}"
+            text = f"packets of {way.mtu} bytes (the local MTU) do not reach {other}"
             yield Finding(
-                text, "give all interfaces of this network the MTU that it carries: 'ip link set DEVICE mtu …'"
+                text, "run 'ip link set DEVICE mtu SIZE' on all nodes, with the MTU that the network supports"
             )
 
 
