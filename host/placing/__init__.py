@@ -1,13 +1,12 @@
-"""Pacekeeper on a real machine, beside Pacemaker and crmsh.
+"""Integrates Pacekeeper into the operating system, alongside any installed Pacemaker and crmsh.
 
-- `names`: where other programs look for `crm_mon` and the like; `place()` makes these names ours, `take_back()` gives
-  them back
-- `installation`: where the files lie that these names stand for; `grammars` makes those that crmsh and pcs read
-- `diversions`: how dpkg is told to leave them alone, and what stands for that with rpm
-- `other_stack`: whether Pacemaker or Corosync run here
-- `node_unit`: the unit `heartbeat`, which the classic program has as well
-- `stand_ins`: Pacemaker's and Corosync's units, which start and stop our node; `unit_ends` is what they run
-- `sbd_unit`: how sbd starts and ends with the node
-- `package_scripts`: how other packages are kept from stopping or disabling these units
-- `machine`: what an installation needs beside our own files; `system_files` has their text, `pages` the manual
+- `machine`: the installation steps, including accounts and directories
+- `installation`: the paths of the installed files
+- `system_files`, `pages`, `grammars`: generated system files, manual pages and CIB schemas
+- `names`: symbolic links for command names such as `crm_mon`
+- `diversions`: dpkg diversions, and their equivalent for rpm
+- `filters`, `package_scripts`, `pcs_filter`: wrappers around other packages' programs
+- `other_stack`: detection of a running Pacemaker or Corosync
+- `node_unit`, `sbd_unit`: the heartbeat unit and sbd's dependency on it
+- `stand_ins`, `unit_ends`: compatibility units named pacemaker and corosync, which control this node
 """

@@ -1,7 +1,7 @@
-"""The list of files that packages may not keep in their place. Source: dpkg-divert(1).
+"""Manages diversions, which move other packages' files to another path. Source: dpkg-divert(1).
 
-dpkg has such a list, and heeds it. rpm has none: there the list is ours, and each time that another package has written
-into one of these places, a trigger of our RPM has the file put aside.
+dpkg supports diversions itself. With rpm, Pacekeeper keeps its own list, and an RPM trigger moves a file aside whenever
+another package has installed it.
 """
 
 from __future__ import annotations
@@ -18,32 +18,34 @@ from ipc.whole_files import replace_file
 
 PACKAGE = "pacekeeper"
 OWN_LIST = Path("/usr/lib/pacekeeper/diversions")
-"""Is there while our RPM is installed; a line has a place and where its file is. Below /usr, as the files themselves:
-who goes back to a snapshot of the system gets both."""
+"""The diversion list of the RPM package, with an original and a diverted path on each line.
+
+It is under /usr like the files themselves, so that a system snapshot restores both together.
+"""
 _PROGRAM = "dpkg-divert"
 _LINE = re.compile(r"(local )?diversion of (.*) to (.*?)(?: by (.*))?")
 
 
 class Diversion(Struct, frozen=True):
-    """Where a file is instead, and on whose behalf (empty: the administrator's)."""
+    """The diverted path of a file and the package that diverted it. `package` is empty for a local diversion."""
 
     aside: Path
     package: str
 
 
 class Diversions:
-    """Those of a machine whose files begin at `root`."""
+    """The diversions of the system whose root directory is `root`."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
         self._own = root / OWN_LIST.relative_to("/")
         self.are_heeded = not self._own.exists()
-        """False with rpm: another's file in such a place is newer than the one that is aside."""
+        """Whether the package manager honours diversions. rpm does not, and installs updates at the original path."""
         self.is_possible = not self.are_heeded or shutil.which(_PROGRAM) is not None
-        """False where nobody would notice that another package takes its place back."""
+        """Whether diversions are available. Without them, another package could overwrite a path unnoticed."""
 
     def listed(self) -> dict[Path, Diversion]:
-        """All of them, by the place that is kept free."""
+        """Return all diversions, keyed by the original path."""
         if not self.are_heeded:
             pairs = (line.split() for line in self._own.read_text(encoding="utf-8").splitlines())
             return {Path(pair[0]): Diversion(Path(pair[1]), PACKAGE) for pair in pairs if len(pair) == 2}
@@ -53,14 +55,14 @@ class Diversions:
         return {Path(line[2]): Diversion(Path(line[3]), line[4] or "") for line in lines if line}
 
     def add(self, path: Path, aside: Path) -> None:
-        """From now on this file of packages belongs aside. No file is moved."""
+        """Register a diversion, without moving the file."""
         if self.are_heeded:
             self._run("--no-rename", "--divert", str(aside), "--add", str(path))
         else:
             self._write(self.listed() | {path: Diversion(aside, PACKAGE)})
 
     def remove(self, path: Path) -> None:
-        """From now on it belongs into its place. No file is moved."""
+        """Remove a diversion, without moving the file."""
         if self.are_heeded:
             self._run("--no-rename", "--remove", str(path))
         else:

@@ -1,4 +1,4 @@
-"""What goes wrong here."""
+"""The exception for installation errors."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from manage.ground.failure import Failure
 
 
 class PlacingError(Failure):
-    """Something on this machine is not as it has to be; the text says what, and what to do."""
+    """An installation step failed. The message gives the cause and, if possible, the fix."""
 
     def __init__(self, text: str) -> None:
         super().__init__(exit_codes.ERROR, text)

@@ -1,6 +1,6 @@
-"""A few lines of `sh` in the place of another package's program, which is put aside (`diversions`).
+"""Replaces another package's program with a shell wrapper, and diverts the original (`diversions`).
 
-Both may be called again at any time, also after an interruption; the program's name never stands for nothing.
+Installation and removal can be repeated after an interruption, and the program's path always exists meanwhile.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ _OURS = b"#!/bin/sh\n# Written by Pacekeeper: "
 
 
 def aside(program: Path) -> Path:
-    """Where the other's program is meanwhile."""
+    """Return the path of the original program while it is wrapped."""
     return Path(f"{program}.distrib")
 
 
 def place(root: Path, filters: Mapping[Path, str]) -> None:
-    """Not for a program that is not there, or that somebody else has diverted. Raises PlacingError.
+    """Install wrappers, skipping programs that are missing or diverted by someone else.
 
-    A text begins with the rest of a line of comment, which says what it is for.
+    The first line of each wrapper's text completes the marker comment and states its purpose. Raises `PlacingError`.
     """
     diversions = Diversions(root)
     with locked(root):
@@ -46,7 +46,7 @@ def place(root: Path, filters: Mapping[Path, str]) -> None:
 
 
 def take_back(root: Path, programs: Collection[Path]) -> None:
-    """Put them back; nothing is left of one whose package was removed meanwhile. Raises PlacingError."""
+    """Remove the wrappers and restore the original programs that are still installed. Raises `PlacingError`."""
     diversions = Diversions(root)
     with locked(root):
         for program, diversion in diversions.listed().items():
@@ -61,7 +61,7 @@ def take_back(root: Path, programs: Collection[Path]) -> None:
 
 
 def _drop_outdated(diversions: Diversions, path: Path) -> None:
-    """rpm writes an update into the place: what is aside is of the version before."""
+    """Delete the diverted copy if rpm has installed a newer file at the original path."""
     if not diversions.are_heeded and path.is_file() and not _is_filter(path):
         aside(path).unlink(missing_ok=True)
 

@@ -1,4 +1,4 @@
-"""The grammars of the CIB as other programs read them: crmsh looks for each version in one file, without `include`."""
+"""Writes the RELAX NG schemas for other programs. crmsh needs each CIB schema as one file without includes."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from cib.tree.schema_versions import NONE, schema_names
 from cib.tree.xml import Element, parse_own, serialise
 
 RESULT = "api/api-result.rng"
-"""What the tools answer in XML."""
+"""The schema of the tools' XML output."""
 _PARTS = ("start", "define")
 
 
 def write(directory: Path) -> None:
-    """Write all of them below a directory."""
+    """Write all schemas to a directory."""
     (directory / RESULT).parent.mkdir(parents=True, exist_ok=True)
     shutil.copyfile(schemas.path_of(RESULT), directory / RESULT)
     for name in schema_names():
@@ -25,7 +25,7 @@ def write(directory: Path) -> None:
 
 
 def whole(name: str) -> bytes:
-    """A grammar with all that it includes."""
+    """Return a schema with its includes expanded."""
     return serialise(_without_includes(parse_own(schemas.read(name))))
 
 

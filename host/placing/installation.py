@@ -1,4 +1,4 @@
-"""Where the files of this installation lie, and where other programs look for such files."""
+"""The paths of Pacekeeper's installed files, and the system paths at which other programs expect them."""
 
 from __future__ import annotations
 
@@ -10,22 +10,22 @@ from host.commands import COMMANDS, DAEMONS
 from host.placing.grammars import RESULT
 
 PROGRAMS = Path("/usr/sbin")
-"""Where Pacemaker's clients, agents and people have them."""
+"""The directory in which clients, agents and users expect Pacemaker's commands."""
 DAEMONS_PLACES = (Path("/usr/lib/pacemaker"), Path("/usr/libexec/pacemaker"))
-"""Distributions differ, and change it between their releases: crmsh and pcs look in that of theirs."""
+"""The directories in which crmsh and pcs expect Pacemaker's daemons, depending on the distribution and release."""
 PAGES = Path("/usr/share/man/man8")
 GRAMMARS = Path("/usr/share/pacemaker")
-"""Where crmsh and pcs read them."""
+"""The directory from which crmsh and pcs read the schemas."""
 SHARED = Path("share")
-"""Below the directory of this installation: what other programs read."""
+"""The data directory, relative to the installation prefix."""
 OWN_GRAMMARS = SHARED / "pacekeeper/schemas"
 COMPLETION = Path("/usr/share/bash-completion/completions/crm")
 OWN_NAME = PROGRAMS / "pacekeeper"
-"""Nobody else has a program of this name."""
+"""The `pacekeeper` command, whose name conflicts with no other package."""
 
 
 def programs() -> dict[Path, Path]:
-    """What has a name that Pacemaker or crmsh have as well: the place, and our file for it."""
+    """Map each system path that Pacemaker or crmsh may also own to the corresponding Pacekeeper file."""
     directory = directory_of_programs()
     places = {name: DAEMONS_PLACES if name in DAEMONS else (PROGRAMS,) for name in COMMANDS}
     found = {place / name: directory / name for name in COMMANDS for place in places[name]}
@@ -36,7 +36,7 @@ def programs() -> dict[Path, Path]:
 
 
 def grammars() -> dict[Path, Path]:
-    """Those of the CIB. Pacemaker's say the same, as far as its version has them: there is no need to replace them."""
+    """Map the system path of each CIB schema to Pacekeeper's file. Pacemaker's schemas are equivalent and may stay."""
     return {GRAMMARS / file.name: file for file in sorted(_grammars().glob("*.rng"))}
 
 
@@ -45,27 +45,27 @@ def _grammars() -> Path:
 
 
 def own_program() -> Path:
-    """What carries out all commands."""
+    """Return the path of the `pacekeeper` program, which can run every command."""
     return directory_of_programs() / OWN_NAME.name
 
 
 def interpreter() -> Path:
-    """The Python that has our modules."""
+    """Return the path of this installation's Python interpreter."""
     return _lasting(Path(sys.executable))
 
 
 def directory_of_programs() -> Path:
-    """Where our commands lie."""
+    """Return the directory that contains this installation's commands."""
     return _lasting(Path(sysconfig.get_path("scripts")))
 
 
 def package_home() -> Path | None:
-    """The folder of the package that this is; None where pip has installed us."""
+    """Return the top directory of the deb or RPM installation, or None for a pip installation."""
     prefix = Path(sys.prefix)
     return prefix.parent.parent if prefix.parent.name == "versions" else None
 
 
 def _lasting(path: Path) -> Path:
-    """The same place under a name that outlives an upgrade: the package has each version in a folder of its own."""
+    """Rewrite a path in a version's own directory to use the `current` link, so that it survives an upgrade."""
     home = package_home()
     return home / "current" / path.relative_to(sys.prefix) if home and path.is_relative_to(sys.prefix) else path

@@ -1,6 +1,7 @@
-"""What a machine needs beside our own files: an account, directories, a unit, names.
+"""Sets up the accounts, directories, systemd units and command links that Pacekeeper needs.
 
-A package brings its files itself and calls `install` for the rest; after pip, `install` does all of it.
+The deb and RPM packages ship the static files and call `install` for the rest. After a pip installation, `install` also
+writes those files.
 """
 
 from __future__ import annotations
@@ -26,17 +27,17 @@ from ipc.distribution import this_family
 from ipc.modes import make_directory
 
 GROUP, USER = "haclient", "hacluster"
-"""Who may use the cluster, and whom alerts run as; Pacemaker's packages make and use the same."""
+"""The group that may administer the cluster, and the user that runs alerts. Pacemaker uses the same accounts."""
 WEB_USER = "pacekeeper-web"
-"""Serves the pages of the web console, and may do nothing else."""
+"""The unprivileged account that serves the web console."""
 DIRECTORIES = {Path("/etc/ha.d"): 0o755, Path("/var/lib/pacekeeper"): 0o750, Path("/var/log/pacekeeper"): 0o755}
 _UNITS = Path("/etc/systemd/system")
 
 
 def install() -> list[str]:
-    """Put everything in place that is missing; returns what is to be told. Starts and enables nothing.
+    """Create everything that is missing, and return messages for the user.
 
-    Raises PlacingError.
+    The cluster is neither started nor enabled. Raises `PlacingError`.
     """
     if os.geteuid() != 0:
         raise PlacingError("only root can install something on this machine")
@@ -65,7 +66,7 @@ def install() -> list[str]:
 
 
 def uninstall() -> None:
-    """Undo it, except for the accounts, the configuration, the state and the logs. Raises PlacingError."""
+    """Undo `install`, but keep the accounts, configuration, state and logs. Raises `PlacingError`."""
     _give_units_back()
     package_scripts.take_back()
     pcs_filter.take_back()
@@ -75,16 +76,15 @@ def uninstall() -> None:
         for path in _files():
             path.unlink(missing_ok=True)
             if path.parent.suffix == ".d":
-                with suppress(OSError):  # others have files there
+                with suppress(OSError):  # The directory contains other files.
                     path.parent.rmdir()
     _tell_systemd()
 
 
 def claim() -> list[Path]:
-    """This machine is to be a node of ours: the tools' names stand for Pacekeeper's, and the units of all clusters.
+    """Point the cluster command names and systemd units at Pacekeeper, and return the diverted paths.
 
-    Corosync's stay its own where ha.cf says that it is the engine. Returns the places of others' files that are aside
-    now. Raises PlacingError, as `names.place`.
+    Corosync keeps its commands and unit if ha.cf selects it as the cluster stack. Raises `PlacingError`.
     """
     keeps_corosync = _is_on_corosync()
     if stand_ins.are_placed() and keeps_corosync != stand_ins.keep_corosync():
@@ -96,9 +96,9 @@ def claim() -> list[Path]:
 
 
 def claim_unit() -> None:
-    """A node is to be started here: where another program has a unit `heartbeat`, ours counts from now on.
+    """Make the `heartbeat` unit refer to Pacekeeper before the node starts.
 
-    Names and units that were placed for another engine than that of ha.cf are placed anew. Raises PlacingError.
+    Also update the command names and units if the cluster stack in ha.cf has changed. Raises `PlacingError`.
     """
     if stand_ins.are_placed() and _is_on_corosync() != stand_ins.keep_corosync():
         claim()
@@ -107,12 +107,12 @@ def claim_unit() -> None:
 
 
 def release_unit() -> None:
-    """No node is here after all."""
+    """Return the `heartbeat` unit to classic Heartbeat, if that is installed."""
     _change_unit(node_unit.take_back)
 
 
 def release() -> list[Path]:
-    """It is none any more. Returns the places that are others' again. Raises PlacingError."""
+    """Return the command names and units to their packages, and return the restored paths. Raises `PlacingError`."""
     _give_units_back()
     package_scripts.take_back()
     pcs_filter.take_back()
@@ -122,10 +122,7 @@ def release() -> list[Path]:
 
 
 def prepare_console() -> None:
-    """Put in place what the web console needs: an account, and its unit where no installation has brought it.
-
-    Raises PlacingError.
-    """
+    """Create the web console's account and, for a pip installation, its unit. Raises `PlacingError`."""
     try:
         pwd.getpwnam(WEB_USER)
     except KeyError:
@@ -149,7 +146,7 @@ def _is_on_corosync() -> bool:
 
 
 def _end_other_engine() -> None:
-    """The unit `corosync` is to be another one, so it must not be active as the one that it was."""
+    """Stop the compatibility units before a change of cluster stack redefines the `corosync` unit."""
     if by_systemd.look().active not in ("", "inactive", "failed"):
         raise PlacingError("ha.cf names another engine than the running node has: 'crm cluster engine' changes it")
     if SYSTEMD.is_dir() and (active := [name for name in stand_ins.standing() if _is_up(name)]):
@@ -166,24 +163,24 @@ def _place_units(*, keeps_corosync: bool) -> None:
 
 
 def _give_units_back() -> None:
-    """While the names are ours, since Pacemaker's unit must not start beside the node."""
+    """Restore the original units. Do this before releasing the names, whose marker keeps Pacemaker from starting."""
     if stand_ins.are_placed():
         ours = stand_ins.standing()
         _change_unit(stand_ins.take_back)
-        # As ours they may be active; what they are now does not run, if it is there at all.
+        # systemd may still list the units as active, although the original daemons are not running.
         if active := [name for name in ours if by_systemd.look(name).active == "active"]:
             _run("systemctl", "stop", *active)
 
 
 def _follow_node() -> None:
-    """Units that came beside a node that runs are active as it is. The node does not need them: they may fail."""
+    """Start the compatibility units if the node is running. Errors are ignored, since the node does not need them."""
     node = by_systemd.look()
     if node.active == "active" and not node.job:
         by_systemd.order("--job-mode=fail", "start", *stand_ins.standing())
 
 
 def _keep_packages_off() -> None:
-    """Only where it is needed: the programs that make way for it are those of all packages."""
+    """Install the wrappers only where they are needed, because the scripts of every package run through them."""
     if stand_ins.are_placed() or node_unit.is_mistaken():
         package_scripts.place()
     else:
@@ -202,7 +199,7 @@ def _change_unit(change: Callable[[], object]) -> None:
 
 
 def _place_anew() -> list[str]:
-    """A newer version may have other units, and more names. That a name can't be ours fails no upgrade."""
+    """Update the units and command names after an upgrade. A name conflict gives a warning instead of an error."""
     if names.is_placed():
         keeps_corosync = stand_ins.keep_corosync()
         stand_ins.place(keeps_corosync=keeps_corosync)
@@ -220,7 +217,7 @@ def _files() -> dict[Path, str]:
 
 
 def _has_use(path: Path) -> bool:
-    """Whether the program that reads it is installed; systemd's directories may be made, those of others not."""
+    """Return whether to install a file: always for systemd, otherwise only if its directory already exists."""
     return path.is_relative_to(_UNITS.parent) or path.parent.is_dir()
 
 
@@ -250,14 +247,12 @@ def _run(*command: str) -> None:
         raise PlacingError(f"'{' '.join(command)}' failed: {done.stderr.strip()}")
 
 
-# Versions that the package has replaced.
-#
-# Each lies in a folder of its own, `versions/VERSION`, and `current` is a link to the newest. So a node that runs,
-# its agents, a daemon that it starts anew, and a shell that somebody left open go on with the files they began with.
+# Old package versions. Each version is installed in `versions/VERSION`, and `current` links to the newest. A running
+# node, its agents, its restarted daemons and open shells therefore keep using the version that they started with.
 
 
 def remove_unused(home: Path) -> list[str]:
-    """Remove versions that are not the newest and that no process uses; returns their names."""
+    """Delete the old versions that no process uses, and return their names."""
     kept = {(home / "current").resolve(), *_used(home / "versions")}
     gone = [version for version in sorted((home / "versions").iterdir()) if version not in kept]
     for version in gone:
@@ -266,7 +261,7 @@ def remove_unused(home: Path) -> list[str]:
 
 
 def _used(versions: Path) -> set[Path]:
-    """What processes run or have loaded: each of ours has at least one library from its folder."""
+    """Return the version directories in use. Every Pacekeeper process maps at least one library from its version."""
     beginning = os.fsencode(f"{versions}/")
     found = set()
     for process in Path("/proc").iterdir():
@@ -279,5 +274,5 @@ def _used(versions: Path) -> set[Path]:
 def _read(file: Path) -> bytes:
     try:
         return file.read_bytes()
-    except OSError:  # it has ended
+    except OSError:  # The process has exited.
         return b""

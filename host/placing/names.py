@@ -1,12 +1,11 @@
-"""The names under which other programs call the cluster's tools: scripts, `pcs`, and people.
+"""Links the standard command names, such as `crm_mon`, to Pacekeeper's tools.
 
-Pacemaker's and crmsh's packages have the same names. Where Pacekeeper is only installed, `offer` fills those that are
-free, and a package that comes later takes its own by itself. A node of our cluster needs all of them: `place` puts the
-others' files aside (`NAME.distrib`), notes that in `diversions`, and `take_back` undoes it.
+Pacemaker and crmsh install the same names. On installation, `offer` links only the unused names, which a later package
+may overwrite. A cluster node needs all of them, so `place` diverts the other packages' files to `NAME.distrib`, and
+`take_back` restores them.
 
-All may be called again at any time, also after an interruption at any point. The order makes that safe: the list says
-first that a place is ours, and last that it is not; the others' file is there at every moment, in its place or beside
-it; and a name always stands for one file or the other, never for none.
+Every function can be repeated after an interruption. A diversion is registered first and removed last, the original
+file always exists at one of its two paths, and each name is replaced atomically.
 """
 
 from __future__ import annotations
@@ -27,18 +26,17 @@ from ipc.modes import make_directory
 
 MACHINE = Path("/")
 MARK = corosync_conf.PLACED
-"""While this exists, systemd does not start Pacemaker itself: two managers would start everything twice."""
+"""While this file exists, systemd does not start the real Pacemaker, which would run all resources a second time."""
 _OF_COROSYNC = "corosync"
-"""How the names of its tools, their pages and its processes begin."""
+"""The name prefix of Corosync's tools, manual pages and processes."""
 
 
 def place(root: Path = MACHINE, *, beside_others: bool = False, keeps_corosync: bool = False) -> list[Path]:
-    """Let all names stand for our tools; returns the places of others' files that are aside now, sorted.
+    """Link all command names to Pacekeeper, and return the sorted paths whose original files are diverted.
 
-    `keeps_corosync`: it is the node's engine, so it may run, and its tools stay or become its own.
-
-    Raises PlacingError, with nothing changed, where Pacemaker or Corosync run (but for `beside_others`) or somebody
-    else has diverted a name, and where dpkg or a directory does not let us.
+    With `keeps_corosync`, Corosync may be running and keeps its own tools. Raises `PlacingError` before any change if a
+    name is diverted by someone else, or if Pacemaker or Corosync is running and `beside_others` is false. Errors from
+    dpkg or the file system raise it too.
     """
     running = [] if beside_others else other_stack.running()
     if running := [name for name in running if not (keeps_corosync and name.startswith(_OF_COROSYNC))]:
@@ -64,16 +62,16 @@ def place(root: Path = MACHINE, *, beside_others: bool = False, keeps_corosync: 
                 restore(below(root, path), below(root, listed[path].aside))
                 diversions.remove(path)
         _fill(root, grammars())
-        with suppress(OSError):  # no node needs it; the controller tries again, and says what is in the way
+        with suppress(OSError):  # This step is optional. The controller retries it and logs any error.
             if pacemaker_files.take_over(root):
                 pacemaker_files.show(root, below(root, NodeDirectories.from_environment({}).cib))
         return sorted(path for path in wanted if os.path.lexists(below(root, _aside(path))))
 
 
 def take_back(root: Path = MACHINE) -> list[Path]:
-    """Give all names back to those who had them; returns the places that are others' again, sorted.
+    """Restore the other packages' files, and return their sorted paths.
 
-    A name that nobody else has goes on standing for our tool where we are installed (`offer`). Raises PlacingError.
+    Names that no other package provides stay linked while Pacekeeper is installed. Raises `PlacingError`.
     """
     with locked(root):
         restored, diversions, known = [], Diversions(root), programs()
@@ -84,7 +82,7 @@ def take_back(root: Path = MACHINE) -> list[Path]:
                 if restore(below(root, path), below(root, diversion.aside)):
                     restored.append(path)
                 diversions.remove(path)
-        is_offered = _is_ours(below(root, OWN_NAME), own_program())  # else there were no names of ours before
+        is_offered = _is_ours(below(root, OWN_NAME), own_program())  # If not, no links existed before.
         for path, ours in (programs() | grammars()).items():
             begun(below(root, path)).unlink(missing_ok=True)
             if not is_offered:
@@ -96,27 +94,27 @@ def take_back(root: Path = MACHINE) -> list[Path]:
 
 
 def offer(root: Path = MACHINE) -> None:
-    """Let those names stand for our tools that no other package has. Raises PlacingError."""
+    """Link the command names that no other package provides. Raises `PlacingError`."""
     with locked(root):
         _fill(root, {OWN_NAME: own_program()} | programs() | grammars())
 
 
 def withdraw(root: Path = MACHINE) -> None:
-    """Take all names away from our tools, before these are removed. Raises PlacingError."""
+    """Remove all command links before Pacekeeper is uninstalled. Raises `PlacingError`."""
     with locked(root):
         _unlink(below(root, OWN_NAME), own_program())
     take_back(root)
 
 
 def is_placed(root: Path = MACHINE) -> bool:
-    """Whether `place` has been here since the last `take_back`."""
+    """Return whether Pacekeeper has taken over all command names."""
     return below(root, MARK).exists()
 
 
 def _refuse_strangers(
     root: Path, wanted: dict[Path, Path], diversions: Diversions, listed: dict[Path, Diversion]
 ) -> None:
-    """Before anything is changed: what stands in the way and is not ours to move."""
+    """Raise `PlacingError` if any path is occupied by a file that Pacekeeper must not or cannot divert."""
     for path, ours in wanted.items():
         found, aside = listed.get(path), _aside(path)
         if found is not None and found.package != PACKAGE:
@@ -130,24 +128,24 @@ def _refuse_strangers(
 
 
 def _drop_outdated(diversions: Diversions, path: Path, ours: Path) -> None:
-    """rpm writes an update into the place: what is aside is of the version before."""
+    """Delete the diverted copy if rpm has installed a newer file at the original path."""
     if not diversions.are_heeded and not _is_free(path, ours):
         _aside(path).unlink(missing_ok=True)
 
 
 def _put_aside(path: Path, ours: Path) -> None:
-    """Keep another's file beside its place. One that dpkg has put there since is newer than the one in the place."""
+    """Hard-link another package's file to its diverted path, unless dpkg has already installed a newer file there."""
     aside = _aside(path)
     if not _is_free(path, ours) and not os.path.lexists(aside):
         os.link(path, aside, follow_symlinks=False)
 
 
 def restore(path: Path, aside: Path) -> bool:
-    """Put another's file back into its place; returns whether there is one."""
+    """Move a diverted file back, and return whether another package's file is now at `path`."""
     if not os.path.lexists(aside):
         return os.path.lexists(path) and not _is_link_of_ours(path)
     if os.path.lexists(path) and os.path.samestat(os.lstat(path), os.lstat(aside)):
-        aside.unlink()  # it was about to be put aside; a renaming would change nothing
+        aside.unlink()  # Both names are hard links to one file, so a rename would do nothing.
     else:
         os.replace(aside, path)
     return True
@@ -160,7 +158,7 @@ def _fill(root: Path, wanted: dict[Path, Path]) -> None:
 
 
 def _link(path: Path, ours: Path) -> None:
-    """Let a name stand for our file, at once: there is no moment without the name."""
+    """Atomically replace `path` with a symbolic link to `ours`."""
     if _is_ours(path, ours):
         return
     path.parent.mkdir(parents=True, exist_ok=True)
@@ -184,29 +182,29 @@ def _is_link_of_ours(path: Path) -> bool:
 
 
 def _is_free(path: Path, ours: Path) -> bool:
-    """Whether nobody else's file is there; a link to nothing is nobody's."""
+    """Return whether a path is missing, a dangling link, or already linked to Pacekeeper's file."""
     return _is_ours(path, ours) or not path.exists()
 
 
 def begun(path: Path) -> Path:
-    """Where a file is made that is to take this place at once."""
+    """Return the temporary path that is used to replace `path` atomically."""
     return path.with_name(f".{path.name}.{PACKAGE}")
 
 
 def _aside(path: Path) -> Path:
-    """`crm.distrib`, `crm.distrib.8.gz`: `man` minds other endings."""
+    """Return the diverted path, such as `crm.distrib` or `crm.distrib.8.gz`. `man` needs the original extension."""
     name, dot, ending = path.name.partition(".")
     return path.with_name(f"{name}.distrib{dot}{ending}")
 
 
 def below(root: Path, path: Path) -> Path:
-    """A path of a machine whose files are under another root."""
+    """Return an absolute path relocated under the directory `root`."""
     return root / path.relative_to("/")
 
 
 @contextmanager
 def locked(root: Path) -> Iterator[None]:
-    """One at a time; what the system refuses is told as a PlacingError."""
+    """Hold the installation lock, and convert OSError to `PlacingError`."""
     try:
         directory = os.open(below(root, PROGRAMS), os.O_RDONLY | os.O_DIRECTORY)
         try:

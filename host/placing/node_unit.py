@@ -1,8 +1,8 @@
-"""The unit of our node. A classic Heartbeat's has the same name.
+"""Installs Pacekeeper's `heartbeat.service`, which has the same name as classic Heartbeat's unit.
 
-systemd reads a file below /etc before one of the same name below /lib. So ours is written there, and where the classic
-program is installed, only once this machine is a node of our cluster. A link that enables a unit counts by its name
-alone: one that was made for either must not start the other.
+The unit is written to /etc, which takes precedence over /lib. If classic Heartbeat is installed, this happens only when
+the machine becomes a Pacekeeper node. systemd enables units by name, so a link that enabled one unit must be removed
+before it can start the other.
 """
 
 from __future__ import annotations
@@ -16,53 +16,53 @@ from host.placing.system_files import unit, write
 _PLACE = Path("/etc/systemd/system") / UNIT
 _OTHERS = (Path("/lib/systemd/system") / UNIT, Path("/usr/lib/systemd/system") / UNIT)
 _OTHERS_PACKAGE = Path("/var/lib/dpkg/info/heartbeat.list")
-"""Is there until Debian's package is purged."""
+"""A file that exists until Debian's heartbeat package is purged."""
 
 
 def offer() -> None:
-    """Bring our unit up to date where it is in force, and put it into its place where nobody has one."""
+    """Update Pacekeeper's unit if it is installed, or install it if no other unit has the name."""
     if is_in_force():
         place()
-    elif not is_shared() and not _PLACE.is_symlink():  # a link masks it
+    elif not is_shared() and not _PLACE.is_symlink():  # A symbolic link masks the unit.
         _disable(*_OTHERS)
         place()
 
 
 def place() -> bool:
-    """Let our unit count, whoever else has one; returns whether that changed anything."""
+    """Install Pacekeeper's unit, overriding any other, and return whether the file changed."""
     return write(_PLACE, unit(UNIT, directory_of_programs()))
 
 
 def take_back() -> None:
-    """Let the other program's unit count again, if it has one."""
+    """Remove Pacekeeper's unit if classic Heartbeat provides one."""
     if is_shared():
         withdraw()
 
 
 def withdraw() -> None:
-    """Remove our unit."""
+    """Remove Pacekeeper's unit."""
     if is_shared():
         _disable(_PLACE)
     _PLACE.unlink(missing_ok=True)
 
 
 def is_in_force() -> bool:
-    """Whether the name stands for our unit."""
+    """Return whether `heartbeat.service` is Pacekeeper's unit."""
     return _PLACE.is_file() and OURS in _PLACE.read_text(encoding="utf-8", errors="replace")
 
 
 def is_shared() -> bool:
-    """Whether another program has a unit of this name."""
+    """Return whether another package provides `heartbeat.service`."""
     return any(path.exists() for path in _OTHERS)
 
 
 def is_mistaken() -> bool:
-    """Whether the scripts of another package would take our unit for theirs."""
+    """Return whether the classic heartbeat package's scripts would act on Pacekeeper's unit."""
     return is_in_force() and (is_shared() or _OTHERS_PACKAGE.exists())
 
 
 def _disable(*files: Path) -> None:
-    """Remove the links that were made to enable these."""
+    """Remove the symbolic links that enable the given unit files."""
     for link in _PLACE.parent.glob("*.wants/*.service"):
         if link.name == UNIT and link.is_symlink() and link.readlink() in files:
             link.unlink()

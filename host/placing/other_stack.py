@@ -1,4 +1,4 @@
-"""Whether another cluster manager runs on this machine."""
+"""Detects Pacemaker and Corosync processes on this machine."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from pathlib import Path
 from host.placing.installation import directory_of_programs
 
 _DAEMONS = ("corosync", "pacemaker")
-"""How the names of their processes begin."""
+"""The name prefixes of the processes to detect."""
 
 
 def running() -> list[str]:
-    """The names of its daemons that run here, sorted; those in containers are not of this machine."""
+    """Return the sorted names of the running Pacemaker and Corosync daemons, excluding those in containers."""
     root = _place("/proc/self/root")
     found = set()
     for entry in Path("/proc").iterdir():
@@ -24,9 +24,9 @@ def running() -> list[str]:
 
 
 def is_call_of_ours(process: Path) -> bool:
-    """Whether a process with a daemon's name is a tool of ours at work: a script, or a program from our directory.
+    """Return whether a process with a daemon's name is really a Pacekeeper tool.
 
-    `process`: its directory in /proc.
+    `process` is its directory in /proc.
     """
     try:
         program = Path(os.readlink(process / "exe"))
@@ -38,7 +38,7 @@ def is_call_of_ours(process: Path) -> bool:
 def _name(process: Path) -> str:
     try:
         return (process / "comm").read_text(encoding="utf-8", errors="replace").strip()
-    except OSError:  # it has ended
+    except OSError:  # The process has exited.
         return ""
 
 

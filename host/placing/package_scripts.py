@@ -1,12 +1,12 @@
-"""Keeps the scripts of other packages away from units that are our node's.
+"""Prevents other packages' maintainer scripts from stopping or disabling this node's units.
 
-Debian's heartbeat, pacemaker and corosync stop, restart, enable and disable units of their names whenever they come, go
-or are updated, and systemd can't tell them from people. They do it through three programs. Each of these is put aside,
-with dpkg's knowledge, and a filter has its place. The filter needs nothing of our installation: no package could be
-installed any more if it did and that were gone.
+Debian's heartbeat, pacemaker and corosync packages control the units with those names on installation, upgrade and
+removal. systemd cannot distinguish this from an administrator's request. The scripts use three programs, each of which
+is diverted and wrapped. The wrappers do not depend on Pacekeeper, because a broken wrapper would block all package
+installations.
 
-`policy-rc.d` is no way: it is the administrator's one file, which tools write and remove as they please, and it is not
-asked whether a unit may be disabled.
+`policy-rc.d` is unsuitable. It is a single file that administrators and tools replace freely, and it is not consulted
+when a unit is disabled.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ _UNITS = Path("/etc/systemd/system")
 
 
 def place(root: Path = MACHINE) -> None:
-    """Put the filters in place, but not for a program that somebody else has diverted. Raises PlacingError."""
+    """Install the wrappers, except for programs that someone else has diverted. Raises `PlacingError`."""
     units = below(root, _UNITS)
     filters.place(
         root, {each: _FILTER.format(program=below(root, filters.aside(each)), units=units) for each in PROGRAMS}
@@ -58,5 +58,5 @@ def place(root: Path = MACHINE) -> None:
 
 
 def take_back(root: Path = MACHINE) -> None:
-    """Put the programs back. Raises PlacingError."""
+    """Remove the wrappers and restore the original programs. Raises `PlacingError`."""
     filters.take_back(root, PROGRAMS)

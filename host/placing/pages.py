@@ -1,4 +1,4 @@
-"""The manual pages, as `man` finds them beside those of other packages."""
+"""Generates the manual pages for installation."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from pathlib import Path
 
 
 def write(directory: Path) -> None:
-    """Write all pages below a directory of manual pages, compressed as Debian's are."""
-    # in a process of its own, as it needs all that the shell knows
+    """Write all manual pages to a man directory, compressed with gzip."""
+    # Use a subprocess, because the generator imports the whole shell.
     subprocess.run([sys.executable, "-I", "-m", "crmsh.shell.manual", str(directory)], check=True)
     for page in sorted(directory.glob("man8/*.8")):
         page.with_name(f"{page.name}.gz").write_bytes(gzip.compress(page.read_bytes(), mtime=0))

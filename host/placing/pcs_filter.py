@@ -1,7 +1,7 @@
-"""Tells who would add or remove a remote node with `pcs` what to enter instead.
+"""Wraps `pcs` so that its commands for adding or removing remote nodes print the equivalent `crm` command.
 
-Those commands have pcsd set up Pacemaker's daemon and key on the machine. Left to itself `pcs` asks for passwords and
-for a package, and the machine is no node after all that.
+Those commands make pcsd set up Pacemaker Remote. Without the wrapper, they would ask for passwords and packages and
+still not produce a working node.
 """
 
 from __future__ import annotations
@@ -42,10 +42,10 @@ exit 1
 
 
 def place(root: Path = MACHINE) -> None:
-    """Put the filter in place, where pcs is installed. Raises PlacingError."""
+    """Install the wrapper if pcs is installed. Raises `PlacingError`."""
     filters.place(root, {PROGRAM: _FILTER.format(program=below(root, filters.aside(PROGRAM)))})
 
 
 def take_back(root: Path = MACHINE) -> None:
-    """Put pcs back. Raises PlacingError."""
+    """Remove the wrapper and restore the original pcs. Raises `PlacingError`."""
     filters.take_back(root, (PROGRAM,))

@@ -1,4 +1,4 @@
-"""How sbd's unit follows the node. Debian's can't be started or stopped by hand, and knows Corosync's service only."""
+"""Makes sbd start and stop with the node. Debian's sbd unit refuses manual control and follows only Corosync."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ Before=heartbeat.service
 """,
 }
 REQUIRED = ["add-requires", "heartbeat.service", "sbd.service"]
-"""For `systemctl`: no node runs without it."""
+"""The systemctl arguments that make the node's unit require sbd."""
 
 
 def tie(engine: Engine) -> None:
-    """Let it start with the node, and end as an engine needs it. Raises PlacingError, OSError."""
+    """Make the node require sbd, with the stop behaviour that its stack needs. Raises `PlacingError` and OSError."""
     write(DROP_IN, TEXTS[engine])
     if refusal := by_systemd.order(*REQUIRED):
         raise PlacingError(f"'systemctl {' '.join(REQUIRED)}' failed: {refusal}")

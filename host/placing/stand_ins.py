@@ -1,11 +1,11 @@
-"""Pacemaker's and Corosync's units, which stand for our node while this machine is one.
+"""Installs compatibility units named `pacemaker` and `corosync`, which control the Pacekeeper node.
 
-`pcs`, crmsh, Ansible and people stop and start a cluster by these names, and would believe that it is stopped while our
-node runs on. `pacemaker` follows the unit `heartbeat`, and passes on what is asked of it (`unit_ends`); `corosync` only
-is there, as `pacemaker` needs it.
+pcs, crmsh, Ansible and administrators use these names. Without the units, a stop would appear to succeed while the node
+kept running. `pacemaker` mirrors the state of `heartbeat` and forwards requests to it (`unit_ends`). `corosync` exists
+only as its dependency.
 
-Where Corosync is the node's engine, its unit is the real one, and ours needs it as Pacemaker's did: a stop or restart
-of `corosync` stops the node in good order first, and the node's end leaves Corosync and what else lives on it alone.
+If the node uses Corosync, the real `corosync` unit is kept and `heartbeat` requires it. Stopping or restarting Corosync
+then stops the node cleanly first, and stopping the node leaves Corosync and its other clients running.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from host.placing.unit_ends import COROSYNC, ON_COROSYNC, PACEMAKER, SCRIPT_OF_P
 from ipc.modes import make_directory
 
 UNITS = Path("/etc/systemd/system")
-"""A file here counts before one of the same name that a package has brought."""
+"""The directory whose units take precedence over those from packages."""
 NAMES = (PACEMAKER, COROSYNC)
 ENABLED = Path("/var/lib/pacekeeper/units-of-others")
-"""The names of those that started with the machine before."""
+"""The file that lists which of the original units were enabled."""
 _OURS = "# Written by 'pacekeeper place'; 'pacekeeper take-back' removes it.\n"
 _ASIDE = ".distrib"
 _BY_PACKAGE = f"pgrep -f '{SCRIPT_OF_PACKAGE}' >/dev/null"
@@ -106,9 +106,9 @@ _FILES = {
 
 
 def place(root: Path = Path("/"), *, keeps_corosync: bool = False) -> None:
-    """Let them stand for our node. What an administrator has written by these names is put aside.
+    """Install the compatibility units, backing up any local units of the same names.
 
-    `keeps_corosync`: it is the node's engine. Raises OSError. May be called again at any time, as `take_back`.
+    With `keeps_corosync`, keep the real Corosync unit. This function is idempotent. Raises OSError.
     """
     noted = below(root, ENABLED)
     if not noted.exists():
@@ -135,29 +135,29 @@ def place(root: Path = Path("/"), *, keeps_corosync: bool = False) -> None:
 
 
 def take_back(root: Path = Path("/")) -> None:
-    """Let them be Pacemaker's and Corosync's again, and start with the machine as before. Raises OSError."""
+    """Restore the original Pacemaker and Corosync units and their enabled state. It is idempotent. Raises OSError."""
     noted = below(root, ENABLED)
     if not noted.exists():
         return
-    for name in reversed(_FILES):  # the node must not want units that are theirs again
+    for name in reversed(_FILES):  # Remove the node's dependencies before restoring the original units.
         _remove(root, name)
-    for name in noted.read_text(encoding="utf-8").split():  # one by one: a package may be gone
+    for name in noted.read_text(encoding="utf-8").split():  # Separately, since a package may be gone.
         _systemctl(root, "enable", name)
     noted.unlink()
 
 
 def are_placed(root: Path = Path("/")) -> bool:
-    """Whether they stand for our node."""
+    """Return whether the compatibility units are installed."""
     return below(root, ENABLED).exists()
 
 
 def keep_corosync(root: Path = Path("/")) -> bool:
-    """Whether they are placed for a node whose engine is Corosync."""
+    """Return whether the units were installed for a node that uses Corosync."""
     return _is_ours(below(root, UNITS / ON_COROSYNC))
 
 
 def standing(root: Path = Path("/")) -> tuple[str, ...]:
-    """Those that stand for our node now."""
+    """Return the names of the installed compatibility units."""
     return tuple(name for name in NAMES if _is_ours(below(root, UNITS / name)))
 
 
@@ -167,11 +167,11 @@ def _remove(root: Path, name: str) -> None:
     if _is_ours(path):
         if name in NAMES:
             _systemctl(root, "disable", name)
-        path.unlink(missing_ok=True)  # systemctl may have
+        path.unlink(missing_ok=True)  # systemctl may have removed it.
     if aside.exists():
         aside.replace(path)
     if name not in NAMES:
-        with suppress(OSError):  # others have files there
+        with suppress(OSError):  # The directory contains other files.
             path.parent.rmdir()
 
 
@@ -180,7 +180,7 @@ def _is_ours(path: Path) -> bool:
 
 
 def _systemctl(root: Path, action: str, *units: str) -> bool:
-    """Whether it worked; with no units there is nothing to do. These actions need no systemd that runs."""
+    """Run a systemctl action that needs no running systemd, and return whether it ran and succeeded."""
     if not units or shutil.which("systemctl") is None:
         return False
     command = ["systemctl", f"--root={root}", "--quiet", "--no-reload", action, *units]

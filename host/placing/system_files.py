@@ -1,4 +1,4 @@
-"""The files that belong into a machine's own directories: the systemd unit, log rotation."""
+"""Generates the systemd units and the logrotate and needrestart configuration."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ipc.distribution import DEBIAN, Family
 from ipc.modes import make_directory
 
 _ANY = "/usr/bin/env heartbeat"
-"""How units that are copied by hand find the command."""
+"""The command in the shipped unit files, which lets manually copied units find `heartbeat` through PATH."""
 _PACEMAKER = f"""\
 # Two cluster managers would start everything twice. `pacekeeper take-back` gives this machine back to Pacemaker.
 # Until then the unit is our node's by another name.
@@ -117,10 +117,10 @@ $nrconf{override_rc}{qr(^(pacemaker|corosync|sbd)\\.service)} = 0;
 
 
 def settings(programs: Path, family: Family) -> dict[Path, str]:
-    """What an administrator may change, below /etc; `programs`: where our commands lie."""
-    rotation = Path("/etc/logrotate.d/ha-pacekeeper")  # read before a `heartbeat` in the same directory
+    """Return the editable configuration files under /etc by path. `programs` is the directory of the commands."""
+    rotation = Path("/etc/logrotate.d/ha-pacekeeper")  # This name sorts before `heartbeat`.
     if family != DEBIAN:
-        # The logrotate of RHEL 9 and SLES 15 knows no `ignoreduplicates`, and under SELinux it runs no cluster program.
+        # logrotate on RHEL 9 and SLES 15 lacks `ignoreduplicates`, and SELinux forbids it to run cluster programs.
         return {rotation: _ROTATION.format(duplicates="", reopen=f"systemctl start {REOPEN_LOGS}")}
     return {
         rotation: _ROTATION.format(duplicates=_DUPLICATES, reopen=f"{programs}/pacekeeper reopen-logs"),
@@ -141,7 +141,7 @@ def units(directory: Path, programs: Path) -> dict[Path, str]:
 
 
 def unit(name: str, programs: Path) -> str:
-    """A unit that runs our `heartbeat`."""
+    """Return a shipped unit file with the absolute path of `heartbeat` filled in."""
     text = (Path(heartbeat.__file__).parent / name).read_text(encoding="utf-8")
     return text.replace(_ANY, f"{programs}/heartbeat")
 
@@ -152,7 +152,7 @@ def _of_remote_node(programs: Path) -> str:
 
 
 def write(path: Path, text: str) -> bool:
-    """Returns whether it was not there like this; another text is kept beside it."""
+    """Write a file if its content differs, keeping the old one with the suffix `~`. Return whether it changed."""
     if path.exists():
         if path.read_text(encoding="utf-8", errors="replace") == text:
             return False
@@ -164,5 +164,5 @@ def write(path: Path, text: str) -> bool:
 
 
 def mode_of(text: str) -> int:
-    """That of a file with this text."""
+    """Return the mode for a generated file: executable if it is a script."""
     return 0o755 if text.startswith("#!") else 0o644

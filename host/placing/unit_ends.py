@@ -1,9 +1,8 @@
-"""How the end of the unit `pacemaker` and that of our node's follow each other; the two units run this as they end.
+"""The ExecStopPost hooks that keep the `pacemaker` compatibility unit and the node's unit in the same state.
 
-Dependencies between units can't say it: `systemctl start pacemaker` has to wait for the node to be up and `stop` for it
-to be down, and an order between two units gives only one of these. So each looks at what systemd is doing with the
-other, and orders only what nobody has ordered yet. A job that is there is never hurried, and called off only by a
-later order of somebody's.
+Unit dependencies cannot express this. `systemctl start pacemaker` must wait for the node to start, and `stop` must wait
+for it to stop, but an ordering dependency provides only one of the two. Each hook therefore inspects the other unit's
+job and requests only what is missing. An existing job is never cut short, and is replaced only on a later user request.
 """
 
 from __future__ import annotations
@@ -18,21 +17,21 @@ from heartbeat.by_systemd import UNIT, Unit
 
 PACEMAKER, COROSYNC = "pacemaker.service", "corosync.service"
 ON_COROSYNC = "heartbeat.service.d/corosync.conf"
-"""Is among the units where Corosync is the node's engine: then `corosync` is no stand-in."""
+"""The drop-in that exists if the node uses Corosync, in which case `corosync` is the real unit."""
 SCRIPT_OF_PACKAGE = "[/]dpkg/info/(pacemaker|corosync)[.]|[/]rpm-tmp[.]"
-"""For `pgrep -f`: some call `systemctl` by themselves, where `package_scripts` does not see it."""
+"""A `pgrep -f` pattern for package scripts, some of which call systemctl directly and bypass the wrappers."""
 _SBD = "sbd.service"
 _ORDERED_BY = Path("/run/pacekeeper/stand-ins-stopped-by")
-"""Has the number of the last process of `node_ends` that has ordered a stop: systemd does not tell whose a job is."""
+"""Holds the PID of the last `node_ends` hook that requested a stop, since systemd does not record a job's origin."""
 _FOLLOWS_S_MAX = 20.0
 _MORE_TIME_S = 60.0
 
 
 def order_for_node(asked: str, node: Unit, *, ordered_by: int = 0) -> str:
-    """What the job of `pacemaker` means for the node: `stop`, `restart`, or nothing.
+    """Return the action that a job of the `pacemaker` unit requires for the node: `stop`, `restart` or an empty string.
 
-    A start of the node turns a stop job of `pacemaker` into a start. So where the node has a start job beside that stop
-    job, the stop is the later order, unless the node's own end has ordered it: `ordered_by` is that process.
+    Starting the node turns a stop job of `pacemaker` into a start. If both jobs exist, the stop is therefore the later
+    request, unless the node's own stop hook, whose PID is `ordered_by`, made it.
     """
     if asked == "restart":
         return asked if node.active == "active" and not node.job else ""
@@ -41,10 +40,10 @@ def order_for_node(asked: str, node: Unit, *, ordered_by: int = 0) -> str:
 
 
 def unit_to_stop(node: Unit, *, ended_well: bool, sbd_runs: bool, on_corosync: bool = False) -> str:
-    """Which stand-in follows a node that has ended; `corosync` takes `pacemaker` along. Empty: it comes back at once.
+    """Return the compatibility unit to stop after the node has exited, or an empty string if it is restarting.
 
-    sbd is a part of `corosync`. Where the node has died, it has to be there for the message that resets this machine.
-    The real Corosync stays in any case: a lock manager may live on it.
+    Stopping `corosync` also stops `pacemaker` and sbd. After a crash, sbd must keep running to receive the fencing
+    message. The real Corosync is never stopped, because a lock manager may depend on it.
     """
     if node.job == "restart" or (node.job == "start" and node.job_waits):
         return ""
@@ -52,8 +51,8 @@ def unit_to_stop(node: Unit, *, ended_well: bool, sbd_runs: bool, on_corosync: b
 
 
 def pacemaker_ends() -> str:
-    """Pass a stop or restart on to the node, and wait until that has stopped. Returns what systemd has refused."""
-    node = by_systemd.look()  # first: if it has been started again, the next look shows that as well
+    """Forward a stop or restart of `pacemaker` to the node and wait for it to stop. Return systemd's error, if any."""
+    node = by_systemd.look()  # Query the node first, so that the next query reflects any new start.
     asked = by_systemd.look(PACEMAKER).job
     if asked not in ("stop", "restart") or (asked == "stop" and _is_followed(node, _ordered_by())):
         return ""
@@ -61,7 +60,7 @@ def pacemaker_ends() -> str:
 
     def goes_on(node: Unit) -> bool:
         nonlocal asked, refusal
-        if asked == "restart" and by_systemd.look(PACEMAKER).job == "stop":  # this command is not run again for that
+        if asked == "restart" and by_systemd.look(PACEMAKER).job == "stop":  # The hook is not run again.
             asked, refusal = "stop", _pass_on("stop", node)
         return _is_still_stopping(node)
 
@@ -75,12 +74,12 @@ def _pass_on(asked: str, node: Unit) -> str:
 
 
 def node_ends(*, ended_well: bool) -> str:
-    """Let the stand-ins follow. Returns what systemd has refused.
+    """Stop the compatibility units after the node has exited, and return systemd's error, if any.
 
-    Waits for `pacemaker`: so no new node can be there yet when that looks whether there is one to stop.
+    Wait for `pacemaker` to stop, so that its hook cannot find and stop a newly started node.
     """
     sbd_runs = by_systemd.look(_SBD).active == "active"
-    has_job = bool(by_systemd.look(PACEMAKER).job)  # then it is the one that waits
+    has_job = bool(by_systemd.look(PACEMAKER).job)  # If so, its hook is waiting for this one.
     on_corosync = Path("/etc/systemd/system", ON_COROSYNC).exists()
     unit = unit_to_stop(by_systemd.look(), ended_well=ended_well, sbd_runs=sbd_runs, on_corosync=on_corosync)
     if not unit:
@@ -94,9 +93,9 @@ def node_ends(*, ended_well: bool) -> str:
 
 
 def _is_followed(node: Unit, ordered_by: int) -> bool:
-    """Whether a stop of `pacemaker` only follows its end: nothing is left of it but `node_ends`, which may be waiting.
+    """Return whether a stop of `pacemaker` merely results from the node's exit, of which only the stop hook remains.
 
-    Not so where the node is to come back, and somebody else has ordered the stop.
+    This is false if the node is about to start again and someone else requested the stop.
     """
     return node.sub == "stop-post" and (node.job not in ("start", "restart") or ordered_by == node.control_pid)
 
@@ -109,7 +108,7 @@ def _ordered_by() -> int:
 
 
 def _is_still_stopping(node: Unit) -> bool:
-    if node.active == "deactivating":  # its own bounds hold
+    if node.active == "deactivating":  # The node's own timeouts apply.
         by_systemd.ask_for_time(_MORE_TIME_S)
     return node.is_stopping or not node.active
 
