@@ -40,12 +40,12 @@ def install() -> list[str]:
     The cluster is neither started nor enabled. Raises `PlacingError`.
     """
     if os.geteuid() != 0:
-        raise PlacingError("only root can install something on this machine")
+        raise PlacingError("the installation must be run as root")
     told = []
     home = package_home()
     try:
         if home is None:
-            told = [f"{path} is written" for path, text in _files().items() if write(path, text)]
+            told = [f"wrote {path}" for path, text in _files().items() if write(path, text)]
             pages.write(Path(sys.prefix) / SHARED / "man")
             grammars.write(Path(sys.prefix) / OWN_GRAMMARS)
         _make_accounts()
@@ -148,7 +148,10 @@ def _is_on_corosync() -> bool:
 def _end_other_engine() -> None:
     """Stop the compatibility units before a change of cluster stack redefines the `corosync` unit."""
     if by_systemd.look().active not in ("", "inactive", "failed"):
-        raise PlacingError("ha.cf names another engine than the running node has: 'crm cluster engine' changes it")
+        raise PlacingError(
+            "the engine in ha.cf differs from the cluster stack that this node is running. Undo the edit, "
+            "and use 'crm cluster engine' to change the stack"
+        )
     if SYSTEMD.is_dir() and (active := [name for name in stand_ins.standing() if _is_up(name)]):
         _run("systemctl", "stop", *active)
 
@@ -206,7 +209,7 @@ def _place_anew() -> list[str]:
         try:
             names.place(beside_others=True, keeps_corosync=keeps_corosync)
         except PlacingError as error:
-            return [f"not all names stand for Pacekeeper's tools: {error}"]
+            return [f"some command names could not be linked to Pacekeeper: {error}"]
     return []
 
 
@@ -242,7 +245,7 @@ def _run(*command: str) -> None:
     try:
         done = subprocess.run(command, capture_output=True, text=True, check=False)
     except OSError as error:
-        raise PlacingError(f"'{' '.join(command)}' can't be run: {error.strerror}") from None
+        raise PlacingError(f"cannot run '{' '.join(command)}': {error.strerror}") from None
     if done.returncode:
         raise PlacingError(f"'{' '.join(command)}' failed: {done.stderr.strip()}")
 

@@ -40,7 +40,9 @@ def place(root: Path = MACHINE, *, beside_others: bool = False, keeps_corosync: 
     """
     running = [] if beside_others else other_stack.running()
     if running := [name for name in running if not (keeps_corosync and name.startswith(_OF_COROSYNC))]:
-        raise PlacingError(f"{', '.join(running)} still run{'s' if len(running) == 1 else ''} here: stop that first")
+        raise PlacingError(
+            f"other cluster software is still running on this machine ({', '.join(running)}). Stop it first"
+        )
     with locked(root):
         diversions, wanted = Diversions(root), programs()
         left = {path for path in wanted if keeps_corosync and path.name.startswith(_OF_COROSYNC)}
@@ -121,10 +123,12 @@ def _refuse_strangers(
             whose = f"the package {found.package}" if found.package else "the administrator"
             raise PlacingError(f"{path} is diverted by {whose}: see 'dpkg-divert --list {path}'")
         if found is None and os.path.lexists(below(root, aside)):
-            raise PlacingError(f"{aside} is there already, and nobody knows whose it is: move it away")
+            raise PlacingError(
+                f"{aside} already exists and does not belong to a known diversion. Move it elsewhere and try again"
+            )
         if not diversions.is_possible and not _is_free(below(root, path), ours):
             way = "remove that package, or install Pacekeeper's RPM"
-            raise PlacingError(f"{path} belongs to another package, and without dpkg it can't be put aside: {way}")
+            raise PlacingError(f"{path} belongs to another package and cannot be diverted without dpkg: {way}")
 
 
 def _drop_outdated(diversions: Diversions, path: Path, ours: Path) -> None:
