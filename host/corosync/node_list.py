@@ -30,15 +30,15 @@ KEY_BYTES = 256
 _ID_MAX = 65535
 """The highest node ID that knet supports."""
 _NEW = """\
-# Written by '{writer}'. It is the same on all nodes: 'crm help corosync' says how it is changed.
+# Written by '{writer}'. This file must be the same on all nodes. To change it, see 'crm help corosync'.
 totem {{
     version: 2
-    # A node whose file has a lower number than the others' does not join.
+    # A node with a lower config_version than the others cannot join.
     config_version: 1
     transport: knet
     crypto_cipher: aes256
     crypto_hash: sha256
-    # A node that does not pass the token on for so many milliseconds is lost.
+    # A node that does not pass the token on within this many milliseconds is declared lost.
     token: {token}
 }}
 

@@ -67,7 +67,7 @@ class ClusterSide:
             way = (
                 ("install the same Pacekeeper version as on the cluster nodes")
                 if new.of_corosync is None
-                else corosync_here.INSTALL
+                else f"run '{corosync_here.INSTALL}'"
             )
             raise Failure(
                 exit_codes.NOT_INSTALLED, f"the cluster uses Corosync, which is not available on {new.name}: {way}"

@@ -9,19 +9,19 @@ from host.joining.messages import Interface
 
 DEADTIME_S = 3
 _TIMES = """\
-# A node that says nothing for deadtime is lost. On a network that pauses for longer, raise it (keepalive: a sixth).
+# A node that sends no heartbeats for deadtime is declared lost. Keep keepalive at a sixth of it if you raise it.
 keepalive {keepalive}ms
 warntime {warntime}ms
 deadtime {deadtime}
-# How long a node that boots alone waits for the others,
+# How long a node waits for the others at startup.
 initdead {initdead}
-# and of two nodes one that starts serves only once it has met the other.
+# In a two-node cluster, a starting node runs no resources until it has seen its peer.
 wait_for_all two
 """
 _ON_COROSYNC = """\
-# Nodes, links, times and quorum stand in /etc/corosync/corosync.conf.
+# Nodes, links, timeouts and quorum are configured in /etc/corosync/corosync.conf.
 engine corosync
-# How long a node is waited for on which only Corosync runs yet.
+# How long to wait for a node on which only Corosync has started.
 initdead 30
 """
 

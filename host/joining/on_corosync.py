@@ -63,7 +63,7 @@ def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Fin
         )
     if root.below("quorum.device") and not has_device:
         text = f"the cluster has a quorum device, but corosync-qdevice is not installed on {name}"
-        yield Finding(text, this_family().install("corosync-qdevice"))
+        yield Finding(text, f"run '{this_family().install('corosync-qdevice')}' on {name}")
 
 
 def is_listed_at(root: Section, name: str, addresses: Sequence[str]) -> bool:

@@ -18,8 +18,8 @@ from host.placing.names import MACHINE, below
 
 PROGRAMS = (Path("/usr/sbin/invoke-rc.d"), Path("/usr/bin/deb-systemd-invoke"), Path("/usr/bin/deb-systemd-helper"))
 _FILTER = """\
-scripts of packages leave the units of its node alone.
-# All else goes to the program that has this place otherwise; 'pacekeeper uninstall' puts that back.
+stops package scripts from changing the cluster node's units.
+# All other calls go to the original program, which 'pacekeeper uninstall' restores.
 program='{program}'
 [ -n "$DPKG_MAINTSCRIPT_PACKAGE" ] || grep -qas /dpkg/info/ /proc/$PPID/cmdline || exec "$program" "$@"
 case " $* " in
@@ -31,7 +31,7 @@ for word; do
     shift
     case ${{word%.service}} in
     heartbeat | pacemaker | corosync)
-        # The second file: the node lives on this one, and would be stopped with it.
+        # The second file exists if the node requires this unit and would stop with it.
         if grep -qis pacekeeper "$DPKG_ROOT{units}/${{word%.service}}.service" \\
             "$DPKG_ROOT{units}/heartbeat.service.d/${{word%.service}}.conf"; then
             spared="$spared $word"
@@ -43,7 +43,7 @@ for word; do
     case $word in *.*) others=yes ;; esac
     set -- "$@" "$word"
 done
-[ -z "$spared" ] || [ -z "$action" ] || echo "No $action of$spared: that is Pacekeeper's node on this machine." >&2
+[ -z "$spared" ] || [ -z "$action" ] || echo "Skipping $action of$spared, which controls this Pacekeeper node." >&2
 [ -n "$spared" ] && [ -z "$others" ] || exec "$program" "$@"
 """
 _UNITS = Path("/etc/systemd/system")

@@ -13,10 +13,10 @@ from host.placing.names import MACHINE, below
 
 PROGRAM = Path("/usr/sbin/pcs")
 _FILTER = """\
-remote nodes come and go by 'crm cluster'.
-# All else goes to pcs itself; 'pacekeeper take-back' puts that back.
+use 'crm cluster' to add and remove remote nodes.
+# All other calls go to the original pcs, which 'pacekeeper take-back' restores.
 program='{program}'
-[ -x "$program" ] || {{ echo "pcs: its package is not installed" >&2; exit 127; }}
+[ -x "$program" ] || {{ echo "pcs: the pcs package is not installed" >&2; exit 127; }}
 
 words= verb= name=
 for word; do
@@ -30,13 +30,13 @@ for word; do
 done
 name=${{name:-NAME}}
 case $verb in
-add-remote) instead="'crm cluster add --remote $name', and on the machine the line that this prints" ;;
-add-guest) instead="'crm cluster add --guest $name', in the guest the line that this prints, \\
-and 'pcs resource meta RESOURCE remote-node=$name --force'" ;;
+add-remote) instead="'crm cluster add --remote $name', then run the printed command on the remote node" ;;
+add-guest) instead="'crm cluster add --guest $name', then the printed command in the guest, \\
+and then 'pcs resource meta RESOURCE remote-node=$name --force'" ;;
 remove-remote | delete-remote | remove-guest | delete-guest) instead="'crm cluster remove $name'" ;;
 *) exec "$program" "$@" ;;
 esac
-printf '%s\\n' "Error: '$verb' is for Pacemaker's daemon, and this cluster is Pacekeeper's. Enter $instead." >&2
+printf '%s\\n' "Error: '$verb' requires Pacemaker, but this cluster runs Pacekeeper. Run $instead." >&2
 exit 1
 """
 

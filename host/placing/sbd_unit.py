@@ -12,13 +12,13 @@ from host.placing.system_files import write
 DROP_IN = Path("/etc/systemd/system/sbd.service.d/heartbeat.conf")
 TEXTS: dict[Engine, str] = {
     "heartbeat": """\
-# sbd is there before anything runs and goes after the node was stopped, but stays where heartbeat dies.
+# sbd starts before the node and stops after it, but keeps running if heartbeat crashes.
 [Unit]
 Before=heartbeat.service
 PartOf=heartbeat.service
 """,
     "corosync": """\
-# sbd is there before anything runs, and stays as long as Corosync: a lock manager may have this machine fenced.
+# sbd starts before the node and runs as long as Corosync, because a lock manager may need to fence this machine.
 [Unit]
 Before=heartbeat.service
 """,

@@ -33,21 +33,21 @@ _NO_DAEMON = """\
 Type=oneshot
 RemainAfterExit=yes
 Restart=no
-# What Pacemaker's agents had started before this machine came over is still in here.
+# Services that Pacemaker started before the migration are still in this unit's cgroup.
 KillMode=process
 """
 _OF_PACEMAKER = f"""\
 {_NO_DAEMON}\
 ExecCondition=/bin/sh -c "systemctl is-active --quiet heartbeat.service || ! {_BY_PACKAGE}"
 ExecStart=/bin/sh -c "! {_IS_TO_STOP} && exec systemctl start heartbeat.service"
-# Stops the node unless that is under way, and ends when it has: what is ordered before this unit stays until then.
+# Stop the node and wait for it, so that the units ordered before this one keep running until then.
 ExecStopPost={{following}} {PACEMAKER}
 NotifyAccess=exec
 """
 _OF_COROSYNC = f"{_NO_DAEMON}ExecStart=/bin/true\n"
 _PACEMAKER = f"""\
 {_OURS}[Unit]
-Description=The cluster node (heartbeat.service), by the name of Pacemaker
+Description=Pacemaker compatibility unit for the cluster node (heartbeat.service)
 Requires=corosync.service
 After=corosync.service
 StartLimitIntervalSec=0
@@ -63,7 +63,7 @@ Also=heartbeat.service
 """
 _COROSYNC = f"""\
 {_OURS}[Unit]
-Description=Part of the cluster node (heartbeat.service), by the name of Corosync
+Description=Corosync compatibility unit for the cluster node (heartbeat.service)
 StartLimitIntervalSec=0
 
 [Service]
@@ -72,7 +72,7 @@ StartLimitIntervalSec=0
 WantedBy=multi-user.target
 """
 _LAST_WORD = f"""\
-{_OURS}# Commands in other drop-ins were meant for the real program.
+{_OURS}# Clear the commands from other drop-ins, which were intended for the original daemon.
 [Service]
 ExecCondition=
 ExecStartPre=
@@ -90,7 +90,7 @@ Upholds={{names}}
 ExecStopPost=-{{following}} heartbeat.service
 """
 _ON_COROSYNC = f"""\
-{_OURS}# Corosync is this node's engine. Not BindsTo=: when Corosync dies, the node ends by itself, and at once.
+{_OURS}# This node uses Corosync. BindsTo= is not used, because the node exits at once if Corosync dies.
 [Unit]
 Requires=corosync.service
 After=corosync.service sbd.service

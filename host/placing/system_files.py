@@ -14,8 +14,8 @@ from ipc.modes import make_directory
 _ANY = "/usr/bin/env heartbeat"
 """The command in the shipped unit files, which lets manually copied units find `heartbeat` through PATH."""
 _PACEMAKER = f"""\
-# Two cluster managers would start everything twice. `pacekeeper take-back` gives this machine back to Pacemaker.
-# Until then the unit is our node's by another name.
+# Two cluster managers would run all resources twice. `pacekeeper take-back` returns this machine to Pacemaker.
+# Until then this unit controls the Pacekeeper node.
 [Unit]
 AssertPathExists=|!{MARK}
 AssertPathExists=|{UNITS / NAMES[0]}
@@ -72,13 +72,13 @@ RuntimeDirectory=pacekeeper
 RuntimeDirectoryPreserve=yes
 StateDirectory=pacekeeper
 StateDirectoryMode=0750
-# It goes on when the cluster on this node does not, and gives way before the cluster has to wait.
+# The console runs independently of the cluster daemons, and at a lower priority.
 CPUWeight=20
 Nice=10
 MemoryMax=25%
 OOMScoreAdjust=500
 LimitNOFILE=4096
-# Its port is open to everybody. What answers there has given up all rights; this is for the rest.
+# The process that serves the network drops all privileges. These settings confine the other processes.
 NoNewPrivileges=yes
 CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_KILL CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_NET_BIND_SERVICE
 ProtectSystem=strict
@@ -103,9 +103,9 @@ WantedBy=multi-user.target
 """
 _DEPENDENCIES = """\
 #!/bin/sh
-# Written by Pacekeeper. What agents need is said in drop-ins for this target, which count only where it has a file.
-# One that a package or an administrator has goes before this one. Source: systemd.generator(7).
-printf '[Unit]\\nDescription=What resource agents need\\n' >"$3/resource-agents-deps.target"
+# Written by Pacekeeper. Drop-ins for this target list the agents' dependencies, but apply only if the target exists.
+# A target from a package or an administrator takes precedence. Source: systemd.generator(7).
+printf '[Unit]\\nDescription=Resource agent dependencies\\n' >"$3/resource-agents-deps.target"
 """
 _RESTARTS = """\
 # Restarting the cluster moves all services of this node away: that is for people to decide.
