@@ -91,6 +91,10 @@ class Picture:
             return f"the cluster on {self.contact.node} is not responding"
         return self.reading.read_only
 
+    def may_fence(self, node: str) -> bool:
+        """Return whether the viewer's ACL allows fencing requests for a node."""
+        return self.reading.part is None or self.reading.part.may_fence(node)
+
     @property
     def is_whole(self) -> bool:
         """Return whether the snapshot has the complete CIB, which plans and explanations require."""

@@ -80,7 +80,7 @@ def preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
 
 def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
     reading, notes, trial = picture.reading, list[str](), MemoryBackend(picture.reading.document)
-    if order.action in FENCING_ACTIONS and reading.part is not None and not reading.part.may_fence(order.name):
+    if order.action in FENCING_ACTIONS and not picture.may_fence(order.name):
         text = f"your ACL does not allow fencing requests for {order.name}: they need write access to its status"
         raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
     rehearse(kind, trial, order, notes.append)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cib.access.lists import Subject, may_change_status
 from cib.access.own_rights import CONSTRAINTS, OPTIONS, STATUS
 from console.actions.kinds import Order
 from console.actions.of_nodes import FENCING_ACTIONS
@@ -23,7 +24,21 @@ _WRITTEN = {
 """The CIB section that each action writes. Other actions write to their target object."""
 
 
-class Operated(Picture):
+class AclSnapshot(Picture):
+    """A snapshot as presented to a user to whom ACLs apply."""
+
+    # A slot keeps the user out of `__dict__`, which is shared with the original snapshot.
+    __slots__ = ("subject",)
+    subject: Subject
+
+    def may_fence(self, node: str) -> bool:
+        """Evaluate the ACLs locally if the whole CIB is visible, since the controller then sends no permissions."""
+        if self.is_whole:
+            return may_change_status(self.reading.document, self.subject, node)
+        return super().may_fence(node)
+
+
+class Operated(AclSnapshot):
     """A snapshot as presented to a user with the `operate` role."""
 
 
@@ -31,11 +46,11 @@ def offers(picture: Picture, order: Order) -> bool:
     """Return whether the viewer's ACL allows an action, as far as is known without attempting it."""
     if isinstance(picture, Operated):
         return order.action in OPERATING
+    if order.action in FENCING_ACTIONS:
+        return picture.may_fence(order.name)
     part = picture.reading.part
     if part is None:
         return True
-    if order.action in FENCING_ACTIONS:
-        return part.may_fence(order.name)
     place = _WRITTEN.get(order.action) or _WRITTEN.get(order.action.partition(".")[0])
     return set(part.writes).issuperset([place] if place else order.names)
 

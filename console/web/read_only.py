@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from cib.access.lists import Subject, are_in_force, may_write_something
-from console.answers.permitted_orders import Operated
+from console.answers.permitted_orders import AclSnapshot, Operated
 from console.document_source import Reading
 from console.picture import Picture, Watcher
 from manage.actions.access_roles import OPERATE, role_of
@@ -52,6 +52,8 @@ class Onlooker(Watcher):
             return found
         seen = object.__new__(kind)
         seen.__dict__ = found.__dict__
+        if isinstance(seen, AclSnapshot):
+            seen.subject = self._subject
         return seen
 
     def _by_lists(self, reading: Reading) -> type[Picture] | None:
@@ -66,4 +68,4 @@ class Onlooker(Watcher):
             return None
         if not may_write_something(document, self._subject):
             return _ByList
-        return Operated if role_of(document, self._subject) == OPERATE else None
+        return Operated if role_of(document, self._subject) == OPERATE else AclSnapshot

@@ -1,0 +1,24 @@
+"""Fencing is offered only to users who may write the node's status, even if they can read everything."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.unit.console.clusters import LOST
+from tests.unit.console.test_a_part import STATUS, WEB, as_alice
+from tests.unit.console.test_emergencies import Person
+
+
+@pytest.mark.parametrize(
+    ("writable", "allowed"), [(WEB, ()), ("//node_state[@uname='n2']", ("n2",)), (STATUS, ("n1", "n2"))]
+)
+def test_fence_buttons_and_previews_follow_write_access(tmp_path: Path, writable: str, allowed) -> None:
+    async def play(person: Person) -> None:
+        for node in ("n1", "n2"):
+            await person.opens(f"/nodes/{node}")
+            assert ("node.fence" in person.page) == (node in allowed)
+            preview = await person.browser.get(f"/act?action=node.fence&name={node}")
+            assert preview.status_code == (200 if node in allowed else 403)
+        assert ("Manual fencing confirmation" in await person.opens("/fencing")) == ("n2" in allowed)
+
+    as_alice(tmp_path, LOST, {"/cib": "read", writable: "write"}, play)
