@@ -22,6 +22,7 @@ from console.answers.metrics import TYPE, metrics
 from console.answers.nodes import node_details, nodes
 from console.answers.overview import overview
 from console.answers.resource_details import resource_details
+from console.answers.resource_graph import resource_graph
 from console.answers.resources import ResourceFilter, chosen, listed_rows
 from console.answers.services import chips
 from console.drafts.store import APPLY, Drafts
@@ -38,6 +39,7 @@ from console.web.draft_pages import DraftPages
 from console.web.draft_programs import DraftPrograms
 from console.web.drill import DrillRoutes
 from console.web.elsewhere import Elsewhere
+from console.web.graph_layout import lay_out
 from console.web.head_values import Head
 from console.web.history_pages import Past
 from console.web.incidents import IncidentRoutes
@@ -135,6 +137,7 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
             page(
                 "/constraints", "constraints.html", lambda p, r: {"found": constraints(p, _text(r)), "text": _text(r)}
             ),
+            page("/graph", "graph.html", _graph),
             page("/nodes", "nodes.html", lambda p, r: {"nodes": nodes(p)}),
             page("/nodes/{name:path}", "node.html", lambda p, r: {"details": node_details(p, _name(r))}),
             data("/cluster", lambda p, r: overview(p)),
@@ -202,6 +205,10 @@ def _resources(picture: Picture, request: Request) -> dict[str, object]:
         "tags": sorted(picture.listing.tags),
         "named": named,
     }
+
+
+def _graph(snapshot: Picture, request: Request) -> dict[str, object]:
+    return {"graph": resource_graph(snapshot, _text(request)), "text": _text(request), "lay_out": lay_out}
 
 
 def _explanation(picture: Picture, request: Request) -> dict[str, object]:
