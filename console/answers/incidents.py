@@ -8,6 +8,7 @@ from console.answers.findings import OFF
 from console.picture import Picture
 from crmd.incidents.records import Incident
 from manage.history.incidents import Availability, Incidents, availability, bounds_in_words, story
+from manage.history.transition_words import listed
 from manage.status.finding import RISK, WRONG
 from pengine.causes.occurrence import Occurrence
 
@@ -22,6 +23,8 @@ class Away(Struct, frozen=True):
     """The minimum and maximum downtime as display text."""
     back_on: tuple[str, ...]
     is_over: bool
+    ended: float | None = None
+    """When the outage ended, or null if it is ongoing."""
 
 
 class IncidentView(Struct, frozen=True):
@@ -45,6 +48,31 @@ class IncidentView(Struct, frozen=True):
     seen_by: list[str]
     events: list[Occurrence]
     """The code and fields of each step. The first is the cause."""
+
+    @property
+    def impact(self) -> str:
+        """Summarise the downtime in a few words. Ongoing outages take precedence."""
+        if down := {each.service for each in self.away if not each.is_over}:
+            return f"{len(down)} services are still down" if len(down) > 1 else f"{down.pop()} is still down"
+        if not self.away:
+            return "No downtime" if self.ended else "No downtime so far"
+        if (count := len({each.service for each in self.away})) > 1:
+            return f"{count} services were down"
+        extent = f"{len(self.away)} times" if self.away[1:] else f"for {self.away[0].how_long}"
+        return f"{self.away[0].service} was down {extent}"
+
+    @property
+    def timeline(self) -> list[tuple[float, str, int]]:
+        """Return `steps` merged with the ends of outages. Recoveries in the same second and place share an entry."""
+        recoveries: dict[tuple[int, tuple[str, ...]], list[tuple[float, str]]] = {}
+        for each in self.away:
+            if each.ended:
+                recoveries.setdefault((int(each.ended), each.back_on), []).append((each.ended, each.service))
+        entries = list(self.steps)
+        for (_, nodes), ends in recoveries.items():
+            result = f"recovered on {listed(nodes)}" if nodes else "stopped on request"
+            entries.append((max(ends)[0], f"{listed(name for _, name in ends)} {result}", 1))
+        return sorted(entries, key=lambda entry: entry[0])
 
 
 class Record(Struct, frozen=True):
@@ -78,11 +106,24 @@ def told(incident: Incident, now_ms: int) -> IncidentView:
     """Convert an incident for display. Ongoing downtime is counted up to `now_ms`."""
     level = OFF if incident.is_planned else RISK if incident.ended else WRONG
     return IncidentView(
-        incident.began, incident.began / 1000, incident.ended / 1000 or None, level, incident.cause,
-        story(incident, now_ms), [(step.at / 1000, step.text, step.times) for step in incident.steps],
+        incident.began,
+        incident.began / 1000,
+        incident.ended / 1000 or None,
+        level,
+        incident.cause,
+        story(incident, now_ms),
+        [(step.at / 1000, step.text, step.times) for step in incident.steps],
         [
-            Away(each.service, bounds_in_words(*each.bounds(0, now_ms)), each.nodes, bool(each.back_at))
+            Away(
+                each.service,
+                bounds_in_words(*each.bounds(0, now_ms)),
+                each.nodes,
+                bool(each.back_at),
+                each.back_at / 1000 or None,
+            )
             for each in incident.outages
         ],
-        incident.left, incident.seen_by, [step.event for step in incident.steps],
-    )  # fmt: skip
+        incident.left,
+        incident.seen_by,
+        [step.event for step in incident.steps],
+    )

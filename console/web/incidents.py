@@ -9,6 +9,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
+from console.answers.availability_chart import availability_chart
 from console.answers.incidents import Record, record, told
 from console.page_thread import Engine
 from console.web.asked_time import frame_in
@@ -50,10 +51,14 @@ class IncidentRoutes:
     async def _all(self, request: Request) -> Response:
         given = request.query_params
         chosen = {"frames": FRAMES, "frame": given.get("since", "30d"), "text": given.get("text", "")}
-        return await self._page(request, "incidents.html", found=await self._record(request), **chosen)
+        since, found = await self._in_range(request)
+        chart = await self._engine.run(lambda: availability_chart(found, since, given.get("text", "").strip()))
+        summary = await self._record(request, found)
+        return await self._page(request, "incidents.html", found=summary, chart=chart, **chosen)
 
     async def _tell(self, request: Request) -> Response:
-        return Response(msgspec.json.encode(await self._record(request)), media_type="application/json")
+        _, found = await self._in_range(request)
+        return Response(msgspec.json.encode(await self._record(request, found)), media_type="application/json")
 
     async def _one(self, request: Request) -> Response:
         began, place = request.path_params["began"], await self._place(request)
@@ -67,12 +72,17 @@ class IncidentRoutes:
     async def _place(self, request: Request) -> HistoryPlace:
         return await self._engine.run(lambda: place_of(context_of(request)))
 
-    async def _record(self, request: Request) -> Record:
+    async def _in_range(self, request: Request) -> tuple[int, incidents.Incidents]:
+        """Return the requested start in milliseconds and the incidents. Future time must not count as available."""
         place = await self._place(request)
         since, until = (
             frame_in(request, place) if request.query_params.get("since") else (place.now - _USUAL_S, place.now)
         )
-        found = await self._gather(request, place, int(since * 1000), int(until * 1000))
+        if place.source is None:
+            until = min(until, place.now)
+        return int(since * 1000), await self._gather(request, place, int(since * 1000), int(until * 1000))
+
+    async def _record(self, request: Request, found: incidents.Incidents) -> Record:
         return await self._engine.run(lambda: record(found, request.query_params.get("text", "").strip()))
 
     async def _gather(self, request: Request, place: HistoryPlace, since: int, until: int) -> incidents.Incidents:

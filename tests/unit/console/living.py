@@ -90,6 +90,7 @@ class Controller:
         """The documents before that."""
         self.fencings: tuple[FenceRecord, ...] = ()
         self.incidents: list[Incident] = []
+        self.incidents_since = 1
         self.checked = [Finding.of(WELL, f"{check}.ok", f"{check} passed") for check in ("machines", "surroundings")]
         self.seen: Seen | None = None
         self.orders: list[ClientRequest] = []
@@ -143,7 +144,9 @@ class Controller:
                     connection.send(encode(Output(request.id, 0, b"")))
                 case ReadIncidents():
                     told = zlib.compress(
-                        msgspec.json.encode(NodeIncidents(1, self.incidents if request.node == "n2" else []))
+                        msgspec.json.encode(
+                            NodeIncidents(self.incidents_since, self.incidents if request.node == "n2" else [])
+                        )
                     )
                     connection.send(encode(Output(request.id, 0, told)))
                 case FenceHistory():

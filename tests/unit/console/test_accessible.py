@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import json
+import time
 from importlib.resources import files
 
 import pytest
 
 from tests.unit.console.chromium import DESK, PHONE, Chromium, Window
 from tests.unit.console.clusters import LOST, SICK
+from tests.unit.console.example_shop import month_of_incidents
 from tests.unit.console.served import Served
 
 PAGES = (
     "/", "/resources", "/resources/web", "/nodes", "/nodes/n2", "/act?action=resource.stop&name=web", "/fencing",
     "/history", "/drafts", "/what-if", "/access", "/patching/n1", "/act?action=node.fence&name=n1",
     "/act?action=resource.stop", "/act?action=resource.move&name=web", "/what-if?step=node+n1+lost", "/constraints",
-    "/drill",
+    "/drill", "/graph",
     "/history/incidents", "/clusters",
 )  # fmt: skip
 SMALL = """[...document.querySelectorAll('button, .button, select, input, summary, nav a, .more a')].filter((each) => {
@@ -55,9 +57,10 @@ def test_nobody_is_left_out(console: Served, browser: Chromium, width: int, sche
     window.do("Page.setBypassCSP", enabled=True)
     window.do("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
     console.change(SICK if width == PHONE else LOST)
+    incidents = console.here.controller.incidents = month_of_incidents(int(time.time()) * 1000)
     console.let_in(window)
     found = {}
-    for page in PAGES:
+    for page in (*PAGES, f"/history/incidents/{incidents[0].began}"):
         found[page] = barriers(window, console.address, page, width)
     window.close()
     assert {page: told for page, told in found.items() if told} == {}
