@@ -1,7 +1,7 @@
-"""The element tree of a CIB: found by path without scanning, changed with an undo log.
+"""The element tree of a CIB, with indexed lookup by path and an undo journal.
 
-Every change goes through the methods of `Tree`, which keep the index of children and the journal. The cost of a
-change depends on what it touches, not on the size of the document.
+Every change must go through the methods of `Tree`, which maintain the index and the journal. The cost of a change then
+does not depend on the size of the document.
 """
 
 from __future__ import annotations
@@ -16,42 +16,42 @@ from cib.tree.xml import Element, exchange_elements, is_comment, name_of, new_el
 
 _STEP = re.compile(r"/([^/\[]+)(?:\[@id='(.*?)'\])?(?=/|$)")
 _INDEX_FROM = 12
-"""Parents with fewer children are searched; an index would cost more than it saves."""
+"""The number of children from which an index is faster than a linear search."""
 
 Attributes = tuple[tuple[str, str], ...]
 
 
 class AttributesChanged(msgspec.Struct, frozen=True, eq=False):
-    """Journal: the attributes of `element` were `before`, in this order."""
+    """A journal entry for an attribute change. `before` holds the previous attributes in order."""
 
     element: Element
     before: Attributes
 
 
 class Inserted(msgspec.Struct, frozen=True, eq=False):
-    """Journal: `node` (element or comment) came in."""
+    """A journal entry for an inserted element or comment."""
 
     node: Element
 
 
 class Removed(msgspec.Struct, frozen=True, eq=False):
-    """Journal: `node` stood below `parent`, before `following` (None: last)."""
+    """A journal entry for a removed node, with its former parent and next sibling (None if it was last)."""
 
     node: Element
     parent: Element
     following: Element | None
     path: str
     position: int
-    """Among its siblings; counted only for comments, which have no id to be found by."""
+    """The index among its siblings. It is recorded only for comments, which have no id."""
     ambiguous: bool
-    """Earlier siblings on the way have the same name and id, so that `path` names another node."""
+    """Whether `path` resolves to a different node because of an earlier sibling with the same tag and id."""
 
 
 JournalEntry = AttributesChanged | Inserted | Removed
 
 
 class _Children:
-    """The children of one element by name and id; the first counts where several are alike."""
+    """An index of one element's children by tag and id. For duplicates, the first child is indexed."""
 
     __slots__ = ("by_key", "count", "unique")
 
@@ -66,7 +66,7 @@ class _Children:
 
 
 class Tree:
-    """An element tree with an index and a journal; whoever changes it uses the methods here."""
+    """An element tree with a child index and an undo journal. All changes must use its methods."""
 
     __slots__ = ("_children", "_journal", "root", "watcher")
 
@@ -75,13 +75,12 @@ class Tree:
         self._children: dict[Element, _Children] = {}
         self._journal: list[JournalEntry] = []
         self.watcher: Callable[[Element], None] | None = None
-        """Told of each element whose attributes or children changed, also when a change is taken back, and of each that
-        was put in."""
+        """A callback for each element that is inserted or whose attributes or children change, including on undo."""
 
-    # finding
+    # Lookup
 
     def child(self, parent: Element, name: str, identity: str | None) -> Element | None:
-        """Return the first child element of this name and id (None: without id)."""
+        """Return the first child with this tag and id. An `identity` of None matches a child without an id."""
         index = self._children.get(parent)
         if index is None:
             if len(parent) < _INDEX_FROM:
@@ -118,7 +117,7 @@ class Tree:
         return "".join(reversed(steps))
 
     def position(self, node: Element) -> int:
-        """Return how many siblings (elements and comments) stand before `node`."""
+        """Return the index of `node` among its siblings, counting comments."""
         parent = node.getparent()
         assert parent is not None
         index = self._children.get(parent)
@@ -127,13 +126,12 @@ class Tree:
         return parent.index(node)
 
     def contains(self, node: Element) -> bool:
-        """Say whether the node hangs in this tree."""
+        """Return whether the node is attached to this tree."""
         return _is_in(node, self.root)
 
-    # changing
+    # Editing
 
     def set_attribute(self, element: Element, name: str, value: str) -> None:
-        """Set an attribute."""
         if element.get(name) != value:
             self._note_attributes(element, identity=name == "id")
             element.set(name, value)
@@ -145,7 +143,7 @@ class Tree:
             del element.attrib[name]
 
     def update_attributes(self, element: Element, changed: Mapping[str, str | None]) -> None:
-        """Set several attributes, none of which is the id; None removes one."""
+        """Set several attributes other than `id`. A value of None removes the attribute."""
         wanted = {name: value for name, value in changed.items() if element.get(name) != value}
         if wanted:
             self._note_attributes(element, identity=False)
@@ -156,25 +154,25 @@ class Tree:
                 element.set(name, value)
 
     def set_attributes(self, element: Element, attributes: Iterable[tuple[str, str]]) -> None:
-        """Make these the attributes of the element, in this order and no others."""
+        """Replace all attributes of an element, in the given order."""
         wanted = tuple(attributes)
         self._note_attributes(element, identity=dict(wanted).get("id") != element.get("id"))
         _write_attributes(element, wanted)
 
     def insert(self, parent: Element, node: Element, position: int = -1) -> None:
-        """Put a node that hangs in no tree below `parent`, at a position among its children; -1: last."""
+        """Insert a detached node as a child of `parent` at `position`, or last if that is -1."""
         assert node.getparent() is None
         self._attach(parent, node, position)
         self._journal.append(Inserted(node))
 
     def add(self, parent: Element, name: str, attributes: Mapping[str, str] | None = None) -> Element:
-        """Return a new last child of `parent`."""
+        """Create an element, append it to `parent` and return it."""
         element = new_element(name, attributes)
         self.insert(parent, element)
         return element
 
     def insert_before(self, following: Element, node: Element) -> None:
-        """Put a node that hangs in no tree before another one."""
+        """Insert a detached node before `following`."""
         parent = following.getparent()
         assert parent is not None
         assert node.getparent() is None
@@ -183,14 +181,14 @@ class Tree:
         self._journal.append(Inserted(node))
 
     def replace(self, old: Element, new: Element) -> None:
-        """Put a node that hangs in no tree into the place of another one."""
+        """Replace `old` with the detached node `new`."""
         parent, following = old.getparent(), old.getnext()
         assert parent is not None
         self.remove(old)
         self._put(parent, new, following)
 
     def remove(self, node: Element) -> None:
-        """Take a node with everything below it out of the tree."""
+        """Remove a node and its descendants from the tree."""
         parent = node.getparent()
         assert parent is not None, "the root is replaced, not removed"
         path = self.path(node)
@@ -207,7 +205,7 @@ class Tree:
         self._journal.append(entry)
 
     def exchange(self, old: Element, new: Element) -> None:
-        """Let an element of another tree and one of this take each other's place; the journal knows nothing of it."""
+        """Swap `old` with `new`, an element of another tree. The swap is not recorded in the journal."""
         inside = [parent for parent in self._children if _is_in(parent, old)]
         for parent in inside:
             del self._children[parent]
@@ -216,28 +214,31 @@ class Tree:
     # the journal
 
     def mark(self) -> int:
-        """Return the present point of the journal, for `undo_to` and `entries_since`."""
+        """Return the current journal position, for `undo_to` and `entries_since`."""
         return len(self._journal)
 
     def entries_since(self, mark: int) -> list[JournalEntry]:
-        """Return what was done since `mark`, oldest first."""
+        """Return the journal entries since `mark`, oldest first."""
         return self._journal[mark:]
 
     @property
     def last_entry(self) -> JournalEntry | None:
-        """What was done last."""
+        """The newest journal entry, if any."""
         return self._journal[-1] if self._journal else None
 
     def entry_before(self, mark: int) -> JournalEntry | None:
-        """Return what was done last before `mark`. For as long as that is the same entry, so is all before it."""
+        """Return the journal entry just before `mark`.
+
+        While it is the same object, all earlier entries are unchanged.
+        """
         return self._journal[mark - 1] if 0 < mark <= len(self._journal) else None
 
     def forget_journal(self) -> None:
-        """Make everything done so far final."""
+        """Clear the journal, so that the changes made so far can no longer be undone."""
         self._journal.clear()
 
     def undo_to(self, mark: int) -> None:
-        """Take back everything that was done since `mark`; the tree is as it was, attribute order included."""
+        """Undo all changes since `mark`, restoring even the order of attributes."""
         while len(self._journal) > mark:
             entry = self._journal.pop()
             if isinstance(entry, AttributesChanged):
@@ -253,7 +254,7 @@ class Tree:
                 self._reattach(entry)
 
     def take_back(self, mark: int) -> list[JournalEntry]:
-        """As `undo_to`; `reverse` of what is returned does it all again."""
+        """Undo all changes since `mark`, and return entries that redo them when passed to `reverse`."""
         end = self.mark()
         self.reverse(self._journal[mark:])
         taken_back = self._journal[end:]
@@ -261,7 +262,7 @@ class Tree:
         return taken_back
 
     def reverse(self, entries: list[JournalEntry]) -> None:
-        """Do the opposite of what was done last, as changes of their own."""
+        """Apply the inverse of the given journal entries, recording the steps as new changes."""
         for entry in reversed(entries):
             if isinstance(entry, AttributesChanged):
                 self.set_attributes(entry.element, entry.before)
@@ -270,7 +271,7 @@ class Tree:
             else:
                 self._put(entry.parent, entry.node, entry.following)
 
-    # details
+    # Internals
 
     def _put(self, parent: Element, node: Element, following: Element | None) -> None:
         if following is None:
@@ -312,7 +313,7 @@ class Tree:
         if not is_comment(node) and index.by_key.setdefault((name_of(node), node.get("id")), node) is not node:
             index.unique = False
             if not is_last:
-                del self._children[parent]  # it may now be the first of its kind
+                del self._children[parent]  # The node may now be the first with its tag and id.
 
     def _reattach(self, entry: Removed) -> None:
         if entry.following is None:
@@ -356,7 +357,7 @@ def attributes_of(element: Element) -> Attributes:
 def _write_attributes(element: Element, attributes: Attributes) -> None:
     present = element.items()
     if [name for name, _ in present] == [name for name, _ in attributes]:
-        # Usually a value or two are others.
+        # Usually only one or two values differ.
         for (name, value), (_, before) in zip(attributes, present, strict=True):
             if value != before:
                 element.set(name, value)
@@ -368,7 +369,7 @@ def _write_attributes(element: Element, attributes: Attributes) -> None:
 
 @lru_cache(1024)
 def split_path(path: str) -> tuple[tuple[str, str | None], ...]:
-    """Return the steps of a patch path as (name, id); empty where it is none."""
+    """Split a patch path into (tag, id) steps. Return an empty tuple if it is malformed."""
     steps: list[tuple[str, str | None]] = []
     position = 0
     while position < len(path):

@@ -1,4 +1,4 @@
-"""Reading the locations that name a node, for whoever checks or shows them. Rules are the policy engine's matter."""
+"""Reads location constraints that name a node directly. Rule-based constraints are left to the scheduler."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ from cib.tree.xml import Element
 
 
 class NodeLocation(NamedTuple):
-    """A score on one node. Texts are as they stand; empty: there is none."""
+    """A location constraint for one node. The fields are unparsed attribute values, and are empty if absent."""
 
     id: str
     node: str
     score: str
     resource: str
-    """Empty where a pattern or sets say what is meant."""
+    """Empty if the constraint uses a pattern or resource sets."""
     pattern: str
     role: str
 
 
 def node_location(constraint: Element) -> NodeLocation | None:
-    """Return what a constraint says of a node; None where it is of another kind, or has rules instead."""
+    """Parse a location constraint that names a node. Return None for any other constraint."""
     if constraint.tag != "rsc_location" or not constraint.get("node"):
         return None
     return NodeLocation(
@@ -35,5 +35,5 @@ def node_location(constraint: Element) -> NodeLocation | None:
 
 
 def node_locations(constraints: Iterable[Element]) -> Iterator[NodeLocation]:
-    """Return those among the constraints, in their order."""
+    """Return the location constraints that name a node, in order."""
     return filter(None, map(node_location, constraints))

@@ -1,7 +1,7 @@
-"""Reading sets of names and values (nvpair) for programs: templates and references resolved, rules left out.
+"""Reads nvpair sets into dictionaries for the daemons, resolving id references.
 
-What the policy engine evaluates with rules it evaluates itself; daemons need plain values. Sets with a rule are
-skipped here, because whether they hold depends on node and time.
+Sets with a rule are skipped, because their effect depends on the node and the time. The scheduler evaluates those
+itself.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from cib.values.scalars import score_or
 
 SetKind = str
 BOOTSTRAP_OPTIONS = "cib-bootstrap-options"
-"""The set of cluster options that counts before all others."""
+"""The id of the cluster property set that takes precedence over all others."""
 
 
 def values_of(parents: Iterable[Element], kind: SetKind, preferred: str = "") -> dict[str, str]:
-    """Return the values of all sets of a kind directly below `parents`; the first parent's go first.
+    """Merge the values of all nvpair sets with the tag `kind` under `parents`. Earlier parents take precedence.
 
-    Order within a parent as Pacemaker's: the set with the `preferred` id, then by score, of equals the last one in the
-    document. The first value found for a name stands.
+    Within a parent, precedence is as in Pacemaker: the set with the `preferred` id, then higher scores, then later sets
+    in the document.
     """
     values: dict[str, str] = {}
     for parent in parents:

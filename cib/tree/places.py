@@ -1,7 +1,7 @@
-"""Where in a file an element or an attribute stands: line and column, for reports about a document.
+"""Finds the line and column of an element or attribute in an XML file, for error reports.
 
-The parser tells for each element only the line in which its start tag ends, and RELAX NG tells nothing. So the start
-tags of the text are counted: the tree has as many elements, in the same order.
+The parser records only the line where a start tag ends, and RELAX NG gives no position. This module therefore counts
+the start tags in the text, which correspond in order to the elements of the tree.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ _MARKUP = re.compile(
 
 
 def located(reports: Iterable[Report], root: Element, data: bytes, source: str) -> tuple[Report, ...]:
-    """Return the reports with the file, and with line and column of what each is about.
+    """Return the reports with file name, line and column added. `root` must have been parsed from `data`.
 
-    `root` was read from `data`. A report whose place cannot be told keeps the line that it has.
+    A report whose position cannot be determined keeps its original line.
     """
     known = tuple(report.of_file(source) for report in reports)
     if not known:
@@ -46,14 +46,14 @@ _BYTE_ORDER_MARKS = (
     (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
-"""The longer before the shorter that it begins with."""
+"""A mark must be listed before any shorter mark that is its prefix."""
 
 _Place = tuple[str, str, int]
 """Name, id and line of an element."""
 
 
 class _Numbers:
-    """Which element of the document, counted from 0, a report is about."""
+    """Maps a report to the zero-based index of its element in document order."""
 
     def __init__(self, root: Element) -> None:
         self.count = 0
@@ -61,7 +61,7 @@ class _Numbers:
         self._inside: dict[_Place, int] = {}
         for element in root.iter("*"):
             line, parent = element.sourceline or 0, element.getparent()
-            # Of two that are alike and in one line, the second is the one too many.
+            # If two identical elements share a line, the second is the duplicate to report.
             for identity in {element.get("id", ""), element.get("id-ref", element.get("id", ""))}:
                 self._by_place[name_of(element), identity, line] = self.count
             if parent is not None:
@@ -69,7 +69,7 @@ class _Numbers:
             self.count += 1
 
     def of(self, report: Report) -> int | None:
-        """The element itself, or, for what is only named inside of it (a reference), what begins in that line."""
+        """Return the index of the reported element, or of its child on the reported line, such as a reference."""
         place = (report.element, report.id, report.line)
         return self._by_place.get(place, self._inside.get(place))
 
@@ -79,12 +79,12 @@ def _text(data: bytes, encoding: str) -> str:
         if data.startswith(mark):
             encoding = marked
             break
-    # The mark itself is no column.
+    # The byte order mark does not count as a column.
     return data.decode(encoding, errors="replace").removeprefix("\ufeff")
 
 
 def _start_tags(text: str, wanted: set[int], count: int) -> dict[int | None, re.Match[str]]:
-    """Return the start tags of these numbers; nothing where the text has not `count` of them in all."""
+    """Return the start tags with the wanted indexes, or nothing if the text does not have exactly `count` tags."""
     found: dict[int | None, re.Match[str]] = {}
     number = 0
     for match in _MARKUP.finditer(text):

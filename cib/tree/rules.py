@@ -36,7 +36,7 @@ _PATTERN_UNITS = (
 
 
 _NO_INTERVAL = -1
-"""What is no duration: no operation has it, so that the condition never passes."""
+"""Replaces an invalid interval. No operation has this interval, so the condition never matches."""
 
 
 def parse_rule(
@@ -45,9 +45,9 @@ def parse_rule(
     resolve: Callable[[Element], Element] | None = None,
     within: tuple[str, ...] = (),
 ) -> Rule:
-    """Return the rule that a `rule` element says; what is malformed in it never passes.
+    """Parse a `rule` element. Malformed conditions evaluate to false.
 
-    `resolve` finds what an `id-ref` names, for rules that stand in this one; `within` are the ids of those around it.
+    `resolve` follows the `id-ref` of nested rules. `within` holds the ids of the enclosing rules.
     """
     identity = element.get("id")
     conditions: list[Condition] = []
@@ -55,7 +55,7 @@ def parse_rule(
         if child.tag == "rule":
             inner = resolve(child) if resolve is not None else child
             if inner.get("id") in (*within, identity):
-                # A rule that refers to one around it would never end.
+                # A reference to an enclosing rule would recurse forever.
                 inner = child
             conditions.append(parse_rule(inner, zone, resolve, (*within, identity or "")))
             continue
@@ -124,7 +124,7 @@ def _parse_node_condition(element: Element) -> NodeCondition:
 
 
 def parse_date_condition(element: Element, zone: tzinfo) -> DateCondition:
-    """Return the condition that a `date_expression` says; a malformed one is not valid."""
+    """Parse a `date_expression`. A malformed one gives a condition that never matches."""
     operation = (element.get("operation") or "in_range").lower()
     if element.get("id") is None or operation not in ("in_range", "gt", "lt", "date_spec"):
         return _NEVER
@@ -142,7 +142,7 @@ def parse_date_condition(element: Element, zone: tzinfo) -> DateCondition:
     if start is None and end is None:
         return _NEVER
     if duration is not None and isinstance(start, int):
-        # Here the offset of the start is still known, by whose calendar months are counted.
+        # Add the duration now, because months are counted in the start's time zone.
         return DateCondition(operation, start, add_duration(start, duration, start_zone))
     return DateCondition(operation, start, end, duration)
 
@@ -151,7 +151,7 @@ _NEVER = DateCondition("in_range", valid=False)
 
 
 def _parse_bound(element: Element, name: str, zone: tzinfo) -> tuple[int | str | None, tzinfo]:
-    """Return the instant in an attribute, or its text where that is a time without a date; and its zone."""
+    """Return a date attribute as a Unix time (or as text, for a time without a date), and its time zone."""
     text = element.get(name)
     if text is None:
         return None, zone
@@ -182,7 +182,7 @@ _AMOUNT_MAX = 2**31 - 1
 
 
 def _parse_pattern(element: Element) -> DatePattern | None:
-    """Return the pattern, or None where one of its ranges is malformed."""
+    """Parse a `date_spec`. Return None if any of its ranges is malformed."""
     ranges: list[tuple[str, int | None, int | None]] = []
     for unit in _PATTERN_UNITS:
         text = element.get(unit)

@@ -1,4 +1,4 @@
-"""The versions of the grammar."""
+"""The known versions of the CIB schema."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ VERSIONS = (
     "4.0",
 )
 # fmt: on
-"""The grammar's versions that Pacemaker has had, oldest first."""
+"""Pacemaker's schema versions, oldest first."""
 NONE = "none"
-"""The claim of a document that no version is asked about."""
+"""The value of `validate-with` that disables validation."""
 
 _NAMES = (*(f"pacemaker-{version}" for version in VERSIONS), NONE)
 _LAST: Version = (99, 0)
@@ -28,14 +28,14 @@ def schema_names() -> tuple[str, ...]:
 
 
 def version_of(claim: str) -> Version:
-    """Return the version that `validate-with` names; the latest where that is no number."""
+    """Parse a `validate-with` value. A value without a version number is treated as the newest."""
     major, _, minor = claim.removeprefix("pacemaker-").partition(".")
     return (int(major), int(minor)) if is_number(major) and is_number(minor) else _LAST
 
 
 def is_former(claim: str) -> bool:
-    """Say whether documents of this version may have options that got other names or places since.
+    """Return whether a schema predates 3.0, and so allows options that were later renamed or moved.
 
-    Nothing but an upgrade knows those. What has changed with later versions, the policy engine knows in both forms.
+    Only the upgrade code handles those options. The scheduler understands both forms of all later changes.
     """
     return version_of(claim) < _PRESENT_FROM

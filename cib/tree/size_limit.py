@@ -1,11 +1,11 @@
-"""How much a document may still grow, known without looking at all of it for each write.
+"""Enforces the CIB's size limit without measuring the whole document on every write.
 
-A write adds at most what it brings, so the size is at most the one that was measured last and all that came since.
-Only when that reaches the limit is the document measured again: it is much smaller as a rule, since most results take
-the place of older ones. Where it is that large indeed, it is measured once in a while.
+The last measured size plus the size of all later writes is an upper bound. The document is measured again only when
+that bound reaches the limit, and at most once per interval. It is usually much smaller, because most results replace
+older ones.
 
-What the cluster writes itself is always taken, or it could not recover anything any more. It is bounded by the number
-of resources and nodes; a part of the limit is left to it.
+The cluster's own writes are always accepted, because recovery depends on them. Their size is bounded by the number of
+resources and nodes, and part of the limit is reserved for them.
 """
 
 from __future__ import annotations
@@ -16,24 +16,24 @@ from ipc.limits import DOCUMENT_VARIABLE, MIB
 from ipc.units import Milliseconds
 
 MEASURE_EVERY_MS = 10_000
-"""To measure a document of 500 MB takes about a second."""
+"""The minimum interval between measurements. Measuring 500 MB takes about a second."""
 _LEFT_TO_THE_CLUSTER = 16
-"""One part in so many."""
+"""One sixteenth of the limit is reserved for the cluster's own writes."""
 
 
 class SizeLimit:
-    """Owns what is known of one document's size."""
+    """Tracks an upper bound on one document's size."""
 
     def __init__(self, document_max: int) -> None:
         self._max = document_max - document_max // _LEFT_TO_THE_CLUSTER
         self._came = 0
-        """How much was taken since the document was measured, or since this began."""
+        """The number of bytes accepted since the last measurement, or since creation."""
         self._measured: int | None = None
-        """None: not yet, because a term without many writes need not know."""
+        """The last measured size. None until enough has been written to justify a measurement."""
         self._measured_at = Milliseconds(0)
 
     def take(self, size: int, root: Element, now: Milliseconds) -> None:
-        """A write brings so many bytes; raises `InvalidRequestError` where the document has no room for them."""
+        """Account for a write of `size` bytes. Raise `InvalidRequestError` if it would exceed the limit."""
         if size and self._is_reached(size) and self._may_measure(now):
             self._measured, self._measured_at, self._came = size_of(root), now, 0
         if size and self._is_reached(size) and self._measured is not None:
@@ -54,5 +54,5 @@ class SizeLimit:
 
 
 def size_of(root: Element) -> int:
-    """Return how many bytes a document has as it travels, in pieces: it need not be in memory twice."""
+    """Return a document's serialised size. It is measured piecewise to avoid a second copy in memory."""
     return sum(len(serialise(part)) for section in root for part in section)

@@ -1,6 +1,7 @@
-"""The one place where lxml is touched: reading with bounds, writing as Pacemaker does, XPath.
+"""The wrapper around lxml: safe parsing, Pacemaker-compatible serialisation, and XPath.
 
-What comes in is untrusted: no document type declaration, no entities, no network, bounded size and depth.
+All input is untrusted. Document type declarations, entities and network access are disabled, and size and depth are
+limited.
 """
 
 from __future__ import annotations
@@ -21,12 +22,12 @@ from ipc.limits import LARGEST_MIB, MIB
 Element: TypeAlias = etree._Element  # noqa: SLF001 - lxml has no public name for the type of its elements
 
 MAX_BYTES = LARGEST_MIB * MIB
-"""Largest document that can be read. What others send is bounded by `ipc.limits` before it gets here."""
+"""The largest document that can be parsed. Input from other processes is limited earlier, by `ipc.limits`."""
 
 MAX_DEPTH = 200
 """Deepest nesting that is read; a CIB needs about 12. libxml2 itself stops at 256."""
 _LEVEL_BYTES_MIN = len("<a></a>")
-"""A level takes so much at least: shorter documents cannot be too deep."""
+"""The minimum size of one nesting level. Short documents therefore need no depth check."""
 
 
 def parse(data: bytes, source: str = "the input", max_bytes: int = MAX_BYTES) -> Element:
@@ -64,22 +65,21 @@ def _parser() -> etree.XMLParser:
 
 _SMALL_BYTES = 64 * 1024
 _SMALL_PARSER = _parser()
-"""For what is so small that threads can wait for each other: a parser serves one at a time, and making one takes longer
-than reading a small input."""
+"""A shared parser for small inputs. Threads use it in turn, which is faster than creating a parser each time."""
 _TEXT = re.compile(rb">\s*[^<\s]|>\s+</|<!\[|<\?|\0")
-"""Blanks before an end tag may be all that an element holds, and only then the parser leaves them."""
+"""Matches possible text content. The parser keeps whitespace only when it is an element's sole content."""
 
 
 def _may_have_text(data: bytes) -> bool:
-    """Say whether text may stand between elements, without asking the tree, which costs a small input half its time.
+    """Return whether the input may contain text nodes. Asking the tree would double the parse time of small inputs.
 
-    Another encoding could hide it from us, so that what may name one counts as text.
+    Anything that may indicate another encoding counts as text, because the byte pattern could then miss it.
     """
     return len(data) > _SMALL_BYTES or _TEXT.search(data) is not None
 
 
 def parse_cib(data: bytes, source: str = "the input", max_bytes: int = MAX_BYTES) -> Element:
-    """Return the root of a CIB, as `parse` does; raises `ParseError` also where it is something else."""
+    """Parse a CIB and return its root. Raise `ParseError` if the XML is malformed or the root is not `cib`."""
     root = parse(data, source, max_bytes)
     if root.tag != "cib":
         raise ParseError(source, root.sourceline or 0, 1, f"the outermost element is <{name_of(root)}>, expected <cib>")
@@ -87,7 +87,7 @@ def parse_cib(data: bytes, source: str = "the input", max_bytes: int = MAX_BYTES
 
 
 def parse_own(data: bytes) -> Element:
-    """Return the root of a file that comes with us, with its texts; names are without their namespace."""
+    """Parse a trusted XML file shipped with Pacekeeper, keeping its text and stripping namespaces from tags."""
     root = etree.fromstring(data, etree.XMLParser(remove_comments=True))
     for element in root.iter():
         element.tag = etree.QName(element).localname
@@ -102,9 +102,9 @@ _TEXT_PARSER = etree.XMLParser(resolve_entities=False, no_network=True, remove_b
 
 
 def parse_xml(data: bytes | str, source: str = "") -> Element:
-    """Return the root of any document or fragment, with its texts but for blanks between elements.
+    """Parse any XML document or fragment, keeping all text except whitespace between elements.
 
-    Raises MalformedXml.
+    Raise `MalformedXml` on a syntax error.
     """
     try:
         return etree.fromstring(data.encode() if isinstance(data, str) else data, _TEXT_PARSER)
@@ -115,7 +115,7 @@ def parse_xml(data: bytes | str, source: str = "") -> Element:
 
 
 def parse_input(data: bytes, what: str) -> Element:
-    """Return the root of a request's input; raises `InvalidRequestError` where it is no XML."""
+    """Parse a request's XML input. Raise `InvalidRequestError` if it is empty, or `ParseError` if it is malformed."""
     if not data.strip():
         raise InvalidRequestError(f"{what} needs an XML element as input")
     return parse(data, f"the input of {what}")
@@ -128,7 +128,7 @@ def _refuse_depth(root: Element, source: str) -> None:
 
 
 def _deep(root: Element) -> bool:
-    # A path of the limit's length is cheap to look for and absent from every sane document.
+    # Searching for a path of the maximum length is cheap, and no normal document has one.
     return bool(root.xpath("boolean(/" + "*/" * MAX_DEPTH + "*)"))
 
 
@@ -146,7 +146,7 @@ def strip_text(root: Element) -> None:
 
 
 def _first_line(message: str | None) -> str:
-    """What the parser says, without the place at its end, which is told in front."""
+    """Return the first line of a parser error without its trailing position, which is reported separately."""
     if message and any(sign in message for sign in _TOO_LONG):
         return "a value or a comment is longer than the limit of 10,000,000 bytes"
     return _PLACE.sub("", (message or "not well-formed").splitlines()[0])
@@ -157,17 +157,17 @@ _PLACE = re.compile(r", line \d+, column \d+$")
 
 
 def serialise(element: Element) -> bytes:
-    """Return the element in one line without XML declaration, as it travels."""
+    """Serialise an element on one line, without an XML declaration."""
     return etree.tostring(element, encoding="utf-8", with_tail=False)
 
 
 def serialise_pretty(element: Element) -> bytes:
-    """Return the element indented by two blanks a level, as Pacemaker writes cib.xml."""
+    """Serialise an element with two-space indentation, as Pacemaker writes cib.xml."""
     return etree.tostring(element, encoding="utf-8", pretty_print=True, with_tail=False)
 
 
 def to_text(element: Element, declaration: bool = False) -> str:
-    """An element with two-space indentation, ending in a newline."""
+    """Return an element as a string with two-space indentation and a final newline."""
     copy = clone(element)
     etree.indent(copy)
     text = etree.tostring(copy, encoding="unicode")
@@ -175,17 +175,17 @@ def to_text(element: Element, declaration: bool = False) -> str:
 
 
 def to_line(element: Element) -> str:
-    """An element on one line."""
+    """Return an element as a one-line string."""
     return etree.tostring(element, encoding="unicode", with_tail=False)
 
 
 def to_canonical(element: Element) -> str:
-    """A text that two elements share if they say the same; the order of attributes says nothing."""
+    """Return an element as canonical XML (C14N), for comparisons that ignore attribute order."""
     return etree.tostring(element, method="c14n", with_comments=True).decode()
 
 
 def clone(element: Element) -> Element:
-    """An independent copy."""
+    """Return a deep copy of an element."""
     copy = deepcopy(element)
     copy.tail = None
     return copy
@@ -200,14 +200,17 @@ def shell_of(element: Element) -> Element:
 
 
 def without_status(cib: Element) -> Element:
-    """Return a copy of a document that has its configuration alone."""
+    """Return a copy of a CIB that contains only the configuration."""
     copy = shell_of(cib)
     copy.extend([deepcopy(each) for each in cib.iterchildren("configuration")])
     return copy
 
 
 def shell_text(element: Element, **changed: str) -> bytes:
-    """Return what `serialise` makes of `shell_of` with these attributes changed, in a fifth of the time."""
+    """Serialise an element without its children, overriding the `changed` attributes.
+
+    This is five times faster than `serialise(shell_of(element))`.
+    """
     attributes = {**dict(element.items()), **changed}
     if _NOT_PLAIN.search("".join([name + value for name, value in attributes.items()])) or element.nsmap:
         shell = shell_of(element)
@@ -219,7 +222,7 @@ def shell_text(element: Element, **changed: str) -> bytes:
 
 
 _NOT_PLAIN = re.compile(r'[&<>"\t\n\r{]')
-"""What stands in another way in the text of an attribute, and what the name of one with a namespace begins with."""
+"""Matches characters that need escaping in an attribute, and the `{` that starts a namespaced name."""
 
 
 def new_element(name: str, attributes: Mapping[str, str] | None = None, /, **more: str) -> Element:
@@ -233,13 +236,13 @@ def add_element(parent: Element, name: str, attributes: Mapping[str, str] | None
 
 
 def make_comment(text: str) -> Element:
-    """A comment with any text: what XML forbids in one is written in another way, which `text_of_comment` reads."""
+    """Create an XML comment from arbitrary text, escaping forbidden sequences. See `text_of_comment`."""
     allowed = _FORBIDDEN.sub("\ufffd", text).replace("--", f"-{_DASH}")
     return etree.Comment(f"{allowed[:-1]}{_DASH}" if allowed.endswith("-") else allowed)
 
 
 def text_of_comment(comment: Element) -> str:
-    """What a comment says."""
+    """Return a comment's text, reversing the escaping of `make_comment`."""
     return (comment.text or "").replace(_DASH, "-")
 
 
@@ -248,17 +251,17 @@ _FORBIDDEN = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 
 
 def replace_element(old: Element, new: Element) -> None:
-    """Put an element into the place of another, which stands in a document."""
+    """Replace `old`, which must have a parent, with `new`."""
     parent = old.getparent()
     assert parent is not None
     parent.replace(old, new)
 
 
 def exchange_elements(one: Element, other: Element) -> None:
-    """Let two elements, which stand in different documents, take each other's place.
+    """Swap two elements that belong to different documents.
 
-    One that was only taken out would cost more than both ways: as long as it stands in no document, lxml searches all
-    of it for other objects each time that one of its objects is given up.
+    This is faster than detaching the old one. While a subtree is detached, lxml scans all of it whenever one of its
+    proxy objects is freed.
     """
     there, place = other.getparent(), etree.Element("place")
     assert there is not None
@@ -268,14 +271,13 @@ def exchange_elements(one: Element, other: Element) -> None:
 
 
 def remove_element(element: Element) -> None:
-    """Take an element out of the document that it stands in."""
+    """Remove an element from its parent."""
     parent = element.getparent()
     assert parent is not None
     parent.remove(element)
 
 
 def is_comment(node: Element) -> bool:
-    """Say whether a node of the tree is a comment instead of an element."""
     return not isinstance(node.tag, str)
 
 
@@ -285,22 +287,21 @@ def elements(parent: Element) -> Iterator[Element]:
 
 
 def tag_of(element: Element) -> str:
-    """The element's name, `#comment` for a comment."""
+    """Return an element's tag, or `#comment` for a comment."""
     return element.tag if isinstance(element.tag, str) else "#comment"
 
 
 def children(element: Element) -> list[Element]:
-    """Child elements, without comments and instructions."""
+    """Return the child elements, without comments and processing instructions."""
     return list(element.iterchildren("*"))
 
 
 def descendants(element: Element) -> Iterator[Element]:
-    """The element and everything below it, without comments."""
+    """Iterate over an element and its descendants, without comments."""
     return element.iter("*")
 
 
 def parent_of(element: Element) -> Element | None:
-    """The parent, None for a root."""
     return element.getparent()
 
 
@@ -308,14 +309,14 @@ _IDS = etree.XPath("descendant-or-self::*/@id", smart_strings=False)
 
 
 def ids_in(element: Element) -> set[str]:
-    """The ids of an element and of everything below it, whatever they are for."""
+    """Return the values of all `id` attributes in a subtree, including those that are references."""
     found = _IDS(element)
     assert isinstance(found, list)
     return {str(identifier) for identifier in found}
 
 
 def find_by_id(root: Element, identifier: str) -> Element | None:
-    """The first element with that `id` that is an object, not a reference to one."""
+    """Return the first element that defines this id, skipping elements that only refer to it."""
     for element in descendants(root):
         if element.get("id") == identifier and element.tag not in REFERENCES:
             return element
@@ -323,29 +324,30 @@ def find_by_id(root: Element, identifier: str) -> Element | None:
 
 
 REFERENCES = frozenset({"resource_ref", "obj_ref", "role", "role_ref"})
-"""Elements whose `id` names something else."""
+"""Elements whose `id` is a reference to another element."""
 
 
 _ANYWHERE = re.compile(r"""//(?=[A-Za-z_][\w.-]*(?:\[@[\w.-]+=(?:'[^']*'|"[^"]*")\])+(?:/|$))""")
-"""The beginning of an expression for elements of a name, wherever they stand, with these attributes."""
+"""Matches an XPath that starts with `//tag[@name='value']`."""
 
 
 def _quicker(expression: str) -> str:
-    """Return what finds the same in a third of the time: `//x` looks at the children of every node one by one."""
+    """Rewrite a leading `//x` as `/descendant::x` where that is equivalent. libxml2 runs it three times faster."""
     return f"/descendant::{expression[2:]}" if _ANYWHERE.match(expression) else expression
 
 
 def _refuse_costly(root: Element, expression: str) -> None:
-    """Raise `CostlyExpression` where others would wait for it."""
+    """Raise `CostlyExpression` if the XPath could block this process's event loop."""
     if CostGuard.on and is_costly(expression, lambda: sum(1 for _ in root.iter())):
-        etree.XPath(expression)  # a wrong one matches nothing, at once
+        etree.XPath(expression)  # A syntax error raises here, and is treated as no match.
         raise CostlyExpression(expression)
 
 
 def select(root: Element, expression: str) -> list[Element | tuple[str, str]]:
-    """Return what an XPath 1.0 expression matches: elements, or (name, value) for attributes.
+    """Return the matches of an XPath 1.0 expression: elements, or (name, value) pairs for attributes.
 
-    A syntax error and an expression that yields no nodes match nothing, as in Pacemaker. Raises `CostlyExpression`.
+    As in Pacemaker, a syntax error or a result that is not a node set matches nothing. Raise `CostlyExpression` if the
+    expression is too expensive.
     """
     try:
         _refuse_costly(root, expression)
@@ -370,7 +372,7 @@ def select_elements(root: Element, expression: str) -> list[Element]:
 
 
 def finder(expression: str) -> Callable[[Element], list[Element]]:
-    """Return what finds the elements that an XPath of ours matches, from the element that it is given."""
+    """Compile a trusted XPath into a function that returns the matching elements for a context element."""
     compiled = etree.XPath(expression)
 
     def find(element: Element) -> list[Element]:
@@ -382,9 +384,10 @@ def finder(expression: str) -> Callable[[Element], list[Element]]:
 
 
 def select_marked(root: Element, expression: str) -> list[Element]:
-    """Return the elements that an XPath expression is about: matched, or with a matching attribute or text.
+    """Return the elements that an XPath matches, or whose attributes or text it matches.
 
-    A match of the document itself stands for its root. A syntax error matches nothing. Raises `CostlyExpression`.
+    `/` selects the root element, and a syntax error matches nothing. Raise `CostlyExpression` if the expression is too
+    expensive.
     """
     if expression.strip() == "/":
         return [root]
@@ -408,17 +411,17 @@ def path_step(element: Element) -> str:
 
 
 class RelaxNg:
-    """A grammar, compiled by libxml2; the file may include others of its directory."""
+    """A RELAX NG schema compiled by libxml2. The file may include others from its directory."""
 
     def __init__(self, path: str) -> None:
         self._validator = etree.RelaxNG(file=path)
 
     def accepts(self, root: Element) -> bool:
-        """Say whether a tree conforms."""
+        """Return whether a tree conforms to the schema."""
         return bool(self._validator.validate(root))
 
     def first_error(self) -> tuple[int, str]:
-        """Return line and text of libxml2's complaint about the last tree."""
+        """Return the line and message of libxml2's first error in the last validation."""
         for entry in self._validator.error_log:
             return entry.line, entry.message
         return 0, "the document does not conform to the grammar"

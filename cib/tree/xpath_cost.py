@@ -1,11 +1,10 @@
-"""How much work an XPath expression can be at the most, told from its text: libxml2 has no limit of its own.
+"""Estimates the worst-case cost of an XPath expression from its text, because libxml2 imposes no limit.
 
-An expression is read once from left to right, and for each part of it is known how often it is evaluated and how many
-elements that can find. `//*[count(//*)>1]` looks at all elements for each of all elements, and `//a[@id='x']` at each
-of them a few times: the first grows with the square of the document, the second in proportion to it.
+One pass over the expression tracks how often each part is evaluated and how many elements it can match. For example,
+`//*[count(//*)>1]` is quadratic in the document's size, while `//a[@id='x']` is linear.
 
-The bounds go by how libxml2 evaluates: one step after the other, each for all that the step before it found; where two
-of these may find the same element, every new one is compared with those that are there.
+The bounds follow libxml2's evaluation: each step runs for every result of the previous step. If results can overlap,
+each new element is compared with all earlier ones to remove duplicates.
 """
 
 from __future__ import annotations
@@ -20,23 +19,23 @@ from cib.values.section_names import SECTIONS
 from ipc import exit_codes
 
 EXPRESSION_MAX = 4096
-"""Longer expressions are not read here."""
+"""Longer expressions are treated as costly without being parsed."""
 DEPTH = 8
-"""So many elements are around another one on average. Only who writes the CIB could make them more."""
+"""The assumed average number of ancestors of an element. Only a user with write access could increase it."""
 SINGLE = frozenset({"cib", "configuration", *SECTIONS})
-"""There is one element of each of these names."""
+"""Tags that occur only once in a CIB."""
 IDENTITIES = frozenset({"id", "uname"})
-"""What one element has for itself; in the status it may be a small part of that of each node."""
+"""Attributes that identify one element, or at most a small part of each node's status."""
 PER_ELEMENT_MAX = 60.0
-"""Units of work for each element of a document of any size: a look at it is one, and takes some 30 ns."""
+"""The work allowed per element in a document of any size. One unit is one element visit, about 30 ns."""
 UNITS_MAX = 600_000.0
-"""Units of work in a document where it may be more for each element: 20 ms."""
+"""The total work allowed (20 ms) for an expression that exceeds the per-element limit."""
 _LARGE = 1e7
 _SHOWN = 200
 _COPIED = 10.0
-"""Units that it takes to copy an element and to write it as text."""
+"""The cost of copying and serialising one element."""
 _COMPARED = 1 / 60
-"""Units that it takes to compare an element with another that was found."""
+"""The cost of comparing two matched elements."""
 
 _NODE_TYPES = frozenset({"comment", "text", "node", "processing-instruction"})
 _ON_STRINGS = frozenset({"string", "concat", "starts-with", "contains", "substring-before", "substring-after",
@@ -47,23 +46,23 @@ _CHEAP = frozenset({"last", "position", "count", "local-name", "namespace-uri", 
 
 
 class _Found(NamedTuple):
-    """What a part of the expression finds, in all its evaluations together."""
+    """Upper bounds on the matches of a subexpression over all its evaluations."""
 
     times: float
-    """How often it is evaluated."""
+    """The number of evaluations."""
     total: float
-    """How many elements all evaluations find."""
+    """The total number of elements matched in all evaluations."""
     repeated: float
-    """In how many evaluations one element can be found."""
+    """The number of evaluations that can match the same element."""
     size: float
-    """How many elements one evaluation can find."""
+    """The number of elements that one evaluation can match."""
     attributes: bool = False
     nested: bool = False
-    """Whether there may be elements among them that are in others of them."""
+    """Whether some matches can be descendants of other matches."""
 
 
 class CostlyExpression(CibError):
-    """The expression could keep its evaluator busy for long."""
+    """An XPath expression was rejected because its evaluation could take too long."""
 
     rc = exit_codes.TIMEOUT
 
@@ -76,11 +75,10 @@ class CostlyExpression(CibError):
 
 
 def is_costly(expression: str, elements: Callable[[], int], *, answered: bool = False) -> bool:
-    """Whether it may take more than a time in proportion to the document, and more than a short one in a document of
-    so many elements. What is not understood here counts as costly.
+    """Return whether an XPath exceeds both the per-element limit and the total limit for this document's size.
 
-    `answered`: what is found is also written as an answer, in which an element stands once more for each one around it
-    that is found, too.
+    An expression that cannot be estimated is costly. With `answered`, the cost includes serialising the result, in
+    which nested matches appear repeatedly.
     """
     if not expression:
         return False
@@ -94,14 +92,14 @@ def is_costly(expression: str, elements: Callable[[], int], *, answered: bool = 
 
 
 class CostGuard:
-    """Whether this process refuses costly expressions wherever one is evaluated: others wait for its event loop."""
+    """A process-wide switch that rejects costly XPath expressions, for daemons whose event loop must not block."""
 
     on = False
 
 
 @lru_cache(1024)
 def work(expression: str, elements: float, answered: bool = False) -> float:
-    """Return the most units of work that it can take among so many elements. Raises `NotEstimated`."""
+    """Return the worst-case cost of an XPath in a document with this many elements, or raise `NotEstimated`."""
     if len(expression) > EXPRESSION_MAX:
         raise NotEstimated(f"an expression of {len(expression)} characters")
     reader = _Reader(expression, elements)
@@ -115,7 +113,7 @@ def work(expression: str, elements: float, answered: bool = False) -> float:
 
 
 class _Reader:
-    """Reads an expression and adds up what its parts take."""
+    """Parses an XPath expression and sums the cost of its parts."""
 
     def __init__(self, expression: str, elements: float) -> None:
         self.work = 0.0
@@ -124,7 +122,7 @@ class _Reader:
         self._tokens = words_of(expression)
         self._at = 0
 
-    # --- words
+    # --- tokens
 
     def _next(self) -> str:
         return self._tokens[self._at][1]
@@ -138,11 +136,11 @@ class _Reader:
         return word
 
     def _skip(self, *words: str) -> str:
-        """Take the next word if it is one of these; empty otherwise."""
+        """Consume and return the next token if it is one of `words`. Otherwise return an empty string."""
         return self._take() if self._kind() == "sign" and self._next() in words else ""
 
     def expect(self, word: str) -> None:
-        """Take this word. Raises `NotEstimated` where there is another one."""
+        """Consume the given token. Raise `NotEstimated` if the next token differs."""
         if self._next() != word or self._kind() == "literal":
             raise NotEstimated(f"'{self._next()}' where '{word}' is expected")
         self._at += 1
@@ -150,9 +148,9 @@ class _Reader:
     # --- expressions
 
     def expression(self, times: float, repeated: float) -> _Found | None:
-        """Read operands and operators; what is found where it is only one operand that finds elements.
+        """Parse an expression. Return its estimated matches if it is a single node set, or else None.
 
-        `times`: how often it is evaluated; `repeated`: how often for the same element.
+        `times` is the number of evaluations, and `repeated` is the number for the same context element.
         """
         before = self._operand(times, repeated)
         alone = True
@@ -183,7 +181,7 @@ class _Reader:
         return found
 
     def _as_text(self, found: _Found) -> None:
-        """The text of an element is looked for in all that it contains."""
+        """Add the cost of converting the matches to strings, which visits all their descendants."""
         if found.attributes:
             self.work += found.total * self._length
         else:
@@ -248,7 +246,7 @@ class _Reader:
         return _Found(result.times, min(result.total, result.times), result.repeated, 1.0) if single else result
 
     def _names_one(self) -> bool:
-        """Whether the condition that follows is `[@id='…']`."""
+        """Return whether the next predicate has the form `[@id='…']` or `[@uname='…']`."""
         words = self._tokens[self._at : self._at + 6]
         literal = [kind for kind, _ in words][4:5] == ["literal"]
         return literal and [word for _, word in (*words[:4], *words[5:])] in [
@@ -259,7 +257,7 @@ class _Reader:
         return self._along("descendant-or-self", found)[0]._replace(nested=True)
 
     def _along(self, axis: str, found: _Found) -> tuple[_Found, float, float]:
-        """Take a step; also how many elements are looked at, and how often one of them."""
+        """Estimate a step along an axis. Return its matches, the total visits, and the visits per element."""
         times, total, repeated, size = found[:4]
         n = self._elements
         several = size > 1
@@ -319,7 +317,7 @@ class _Reader:
             if self._next() != ")":
                 self.expect(",")
         match word:
-            case "translate":  # looks for each letter in all of another text
+            case "translate":  # It searches a second string for each character.
                 self.work += times * self._length * 16
             case "id":
                 return _Found(times, times, times, 1.0)
@@ -328,7 +326,7 @@ class _Reader:
         return None
 
 
-# The words of an XPath 1.0 expression.
+# The XPath 1.0 tokeniser
 
 
 _TOKEN = re.compile(
@@ -341,21 +339,21 @@ END = ""
 _OPERATORS = frozenset({"or", "and", "=", "!=", "<", ">", "<=", ">=", "+", "-", "*", "div", "mod"})
 COMPARISONS = frozenset({"=", "!=", "<", ">", "<=", ">="})
 _BEFORE_OPERANDS = _OPERATORS | {END, "::", "(", "[", ",", "/", "//", "|", "@", "$"}
-"""After these `*` and the names of operators are names of elements."""
+"""After these tokens, `*` and operator names are element names."""
 _SIGNS = COMPARISONS | {"+", "-"}
 
 
 def shape_of(expression: str) -> str:
-    """The expression without what its short texts say: what tools ask again and again differs in names and ids only."""
+    """Blank the short string literals of an XPath, so that queries that differ only in ids share a cached estimate."""
     return _LITERAL.sub(lambda literal: "''" if len(literal[0]) <= _SHORT else literal[0], expression)
 
 
 class NotEstimated(ValueError):
-    """The expression is wrong, or has something that is not known here."""
+    """The XPath is malformed or uses a feature whose cost cannot be estimated."""
 
 
 def words_of(expression: str) -> list[tuple[str, str]]:
-    """Kind and text of each word, and the end."""
+    """Split an XPath into (kind, text) tokens, followed by an end token."""
     found: list[tuple[str, str]] = []
     at, before = 0, END
     while expression[at:].strip():

@@ -1,1 +1,1 @@
-"""What programs need of a document, as typed values, and the requests that change what they set."""
+"""Typed views of a CIB's content and of its changes, so that callers need not handle XML."""

@@ -1,6 +1,6 @@
-"""What a patch changed, as typed values: so that the controller reacts to changes without looking at XML.
+"""Converts a CIB patch to typed change events, so that the controller can react without reading XML.
 
-The cost depends on the patch only, except that a node's name is looked up by its id.
+The cost depends only on the patch, apart from looking up node names by id.
 """
 
 from __future__ import annotations
@@ -19,26 +19,26 @@ from ipc.digits import is_number
 
 _DONE, _NOT_INSTALLED = 0, 7
 _NO_RESULT = (-1, 1)
-"""The status of what is under way, and of what was cancelled."""
+"""The `op-status` values for pending and cancelled operations."""
 _DEGRADED = (190, 191)
 _ANSWERS = (0, 2, 5, 7, 8, *_DEGRADED)
 
 
 class ConfigurationChanged(msgspec.Struct, frozen=True, tag=True):
-    """Something below `configuration` changed; `sections` in the order of the patch, each once."""
+    """The configuration changed. `sections` lists each affected section once, in patch order."""
 
     sections: tuple[str, ...]
 
 
 class CibAttributesChanged(msgspec.Struct, frozen=True, tag=True):
-    """Attributes of `cib` itself, other than the version and the origin of the last change."""
+    """Attributes of the `cib` element changed, other than the version and authorship."""
 
     changed: Attributes
     removed: tuple[str, ...]
 
 
 class NodeStateChanged(msgspec.Struct, frozen=True, tag=True):
-    """A `node_state` came into being or has other attributes; `attributes` are all that it has now."""
+    """A `node_state` was created or its attributes changed. `attributes` holds all current ones."""
 
     node: str
     changed: Attributes
@@ -46,7 +46,7 @@ class NodeStateChanged(msgspec.Struct, frozen=True, tag=True):
 
 
 class NodeStateRemoved(msgspec.Struct, frozen=True, tag=True):
-    """Everything about a node's state is gone."""
+    """A node's whole `node_state` element was removed."""
 
     node: str
 
@@ -72,7 +72,7 @@ class OperationRecorded(msgspec.Struct, frozen=True, tag=True):
 
     @property
     def has_failed(self) -> bool:
-        """Whether it ended as nobody expected. Not so a probe that finds it running, or its software missing."""
+        """Whether the result was unexpected. A probe that finds the resource active or not installed has not failed."""
         if self.status != _DONE:
             return self.status not in _NO_RESULT and not (self.is_probe and self.status == _NOT_INSTALLED)
         if self.is_probe:
@@ -82,7 +82,7 @@ class OperationRecorded(msgspec.Struct, frozen=True, tag=True):
 
     @property
     def is_probe(self) -> bool:
-        """Whether it has asked once if the resource runs."""
+        """Whether the operation is a probe, which is a non-recurring monitor."""
         return self.operation == "monitor" and not self.interval_ms
 
 
@@ -95,16 +95,16 @@ class OperationForgotten(msgspec.Struct, frozen=True, tag=True):
 
 
 class ResourceHistoryRemoved(msgspec.Struct, frozen=True, tag=True):
-    """The history of a resource on a node was removed; `resource` empty: of all resources."""
+    """A resource's history on a node was removed. An empty `resource` means all resources."""
 
     node: str
     resource: str
 
 
 class AttributeChanged(msgspec.Struct, frozen=True, tag=True):
-    """A transient attribute of a node has another value; None: it is gone.
+    """A transient node attribute was set, or was deleted if `value` is None.
 
-    Of one that is gone only the id is known; its name is what follows the prefix that we give ids.
+    A patch gives only the id of a deleted attribute, so its name is derived by removing the id's prefix.
     """
 
     node: str
@@ -113,7 +113,7 @@ class AttributeChanged(msgspec.Struct, frozen=True, tag=True):
 
 
 class AttributesRemoved(msgspec.Struct, frozen=True, tag=True):
-    """All transient attributes of a node are gone."""
+    """All transient attributes of a node were removed."""
 
     node: str
 
@@ -123,7 +123,7 @@ class TicketsChanged(msgspec.Struct, frozen=True, tag=True):
 
 
 class DocumentReplaced(msgspec.Struct, frozen=True, tag=True):
-    """Too much changed to say what: read everything anew."""
+    """The change cannot be described in detail, so consumers must read the whole document again."""
 
 
 Change = (
@@ -157,7 +157,7 @@ _Steps = Sequence[tuple[str, str | None]]
 
 
 def classify(patch: Patch, document: Document) -> list[Change]:
-    """Return what the patch changed, in its order; `document` is the one after it."""
+    """Return a patch's changes as typed events, in order. `document` must already have the patch applied."""
     reading = _Reading(document)
     for change in patch.changes:
         reading.add(change)
@@ -165,7 +165,7 @@ def classify(patch: Patch, document: Document) -> list[Change]:
 
 
 def deleted_attributes(patch: Patch, document: Document) -> list[tuple[str, str]]:
-    """Return node and name of the transient attributes that the patch deleted one by one. Reads nothing else of it."""
+    """Return the (node, name) of each transient attribute that the patch deletes individually."""
     reading = _Reading(document)
     for change in patch.changes:
         if isinstance(change, Delete) and "/transient_attributes" in change.path:
@@ -174,7 +174,7 @@ def deleted_attributes(patch: Patch, document: Document) -> list[tuple[str, str]
 
 
 class _Reading:
-    """Reads one patch."""
+    """Collects the typed change events for one patch."""
 
     def __init__(self, document: Document) -> None:
         self._document = document
@@ -188,7 +188,7 @@ class _Reading:
 
     def add(self, change: PatchChange) -> None:
         if change.path.startswith(_CONFIGURATION):
-            # A large change has thousands of these, of which nothing else matters.
+            # Only the section matters, and a large patch can have thousands of these changes.
             self._sections.setdefault(_section_of(change.path))
             return
         steps: _Steps = split_path(change.path)
@@ -276,7 +276,7 @@ class _Reading:
             yield TicketsChanged()
 
     def _node(self, steps: _Steps) -> str:
-        """Return the name of the node that a status path belongs to; its id where nothing tells the name."""
+        """Return the name of the node in a status path, or its id if the name is unknown."""
         identity = _id_of(steps, "node_state")
         for path in (f"/cib/status/node_state[@id='{identity}']", f"/cib/configuration/nodes/node[@id='{identity}']"):
             element = self._document.find(path)
@@ -286,7 +286,7 @@ class _Reading:
 
 
 def _new_section(change: PatchChange) -> str:
-    """Return the section that a change of the element `configuration` itself is about."""
+    """Return the section affected by a change to the `configuration` element itself."""
     return name_of(read_fragment(change.xml)) if isinstance(change, Create) else "configuration"
 
 
@@ -300,7 +300,7 @@ def _id_of(steps: _Steps, name: str) -> str:
 
 
 def operation_of(node: str, resource: str, values: dict[str, str]) -> OperationRecorded:
-    """Return the history entry that these attributes of an `lrm_rsc_op` make."""
+    """Build a history entry from the attributes of an `lrm_rsc_op` element."""
 
     def number(name: str, default: int) -> int:
         found = leading_integer(values.get(name))

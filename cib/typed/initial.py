@@ -1,4 +1,4 @@
-"""The CIB of a cluster that has none yet, as Pacemaker makes it."""
+"""The empty CIB of a new cluster, in the same form as Pacemaker's."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from cib.document import Document
 from cib.values.parameter_digests import FEATURE_SET
 
 NEWEST_SCHEMA = "pacemaker-3.9"
-"""What a new document claims to conform to: known to every Pacemaker 2.1.6 and newer."""
+"""The schema of new documents. Pacemaker 2.1.6 and later support it."""
 
 _EMPTY = (
     '<cib crm_feature_set="{feature_set}" validate-with="{schema}" epoch="0" num_updates="0" admin_epoch="0">'

@@ -1,7 +1,7 @@
-"""Which resources a node has to leave alone, read from the configuration by itself.
+"""Determines from the configuration alone which resources are unmanaged on a node.
 
-The policy engine says it for a decision, with rules and all. A node that has to stop without one goes by this:
-attributes in sets with rules do not count.
+A node uses this when it must shut down without a scheduler run. Unlike the scheduler, it ignores attribute sets that
+have rules.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from cib.values.scalars import boolean_or
 
 
 def unmanaged(document: Document, node: str) -> frozenset[str]:
-    """Return the ids of the primitives that nobody manages on a node."""
+    """Return the ids of the primitives that are unmanaged or in maintenance on a node."""
     section = document.section("resources")
     if section is None:
         return frozenset()
@@ -29,7 +29,7 @@ def unmanaged(document: Document, node: str) -> frozenset[str]:
 
 
 def _is_managed(primitive: Element, resources: Element, general: dict[str, str]) -> bool:
-    """What stands at the resource itself goes before what stands around it, and that before the defaults."""
+    """Return whether a primitive is managed. Its meta attributes override its parents', which override the defaults."""
     parents = [primitive]
     while (parent := parents[-1].getparent()) is not None and parent is not resources:
         parents.append(parent)

@@ -1,6 +1,6 @@
-"""Reading the status section as typed values: node states, transient attributes, histories.
+"""Reads node states, transient attributes and operation histories from the status section as typed values.
 
-Each function finds what it reads by ids from the root down; its cost depends on what it returns.
+Elements are looked up by id, so the cost depends only on the size of the result.
 """
 
 from __future__ import annotations
@@ -16,7 +16,10 @@ from cib.values.scalars import is_true, leading_integer
 
 
 class NodeStateView(msgspec.Struct, frozen=True):
-    """The attributes of a `node_state`. Times are wall clock seconds; 0: it is not, 1: it is, since when is unknown."""
+    """The attributes of a cluster node's `node_state`.
+
+    `in_ccm` and `crmd` are Unix times. 0 means offline, and 1 means online since an unknown time.
+    """
 
     id: str
     uname: str
@@ -27,24 +30,24 @@ class NodeStateView(msgspec.Struct, frozen=True):
 
 
 class RemoteStateView(msgspec.Struct, frozen=True):
-    """The same of a remote, guest or bundle node."""
+    """The `node_state` attributes of a remote, guest or bundle node."""
 
     name: str
     in_ccm: int | None = None
-    """Since when something may run there; 0: nothing does. None: it was never seen."""
+    """The time since which resources may be active on the node. 0 if none are, and None if it was never seen."""
     life: int = 0
     in_maintenance: bool = False
     absent: str = ""
-    """Why it is neither connected to nor fenced."""
+    """The reason why the node is neither connected nor fenced."""
     host: str = ""
-    """Of a bundle's node that is up: where its container runs, and which resource that is."""
+    """For a running bundle node, the host of its container. `container` is the container's resource id."""
     container: str = ""
     unleased: bool = False
-    """It has been in maintenance, and has not said since that it will stop what it runs when it is cut off."""
+    """Whether the node was in maintenance and has not yet confirmed that it will again stop resources when isolated."""
 
 
 class HistoryEntryView(msgspec.Struct, frozen=True):
-    """One recorded result."""
+    """One recorded operation result from the status section."""
 
     resource: str
     entry: str
@@ -60,17 +63,17 @@ class HistoryEntryView(msgspec.Struct, frozen=True):
 
 
 class ShutdownLock(msgspec.Struct, frozen=True):
-    """A resource is kept for the node that was shut down with it."""
+    """A lock that reserves a resource for the node on which it ran before a clean shutdown."""
 
     resource: str
     agent: tuple[str, str, str]
     """Class, provider and type."""
     since: int
-    """Wall clock seconds."""
+    """The Unix time when the lock began."""
 
 
 def node_states(document: Document, name: str | None = None) -> tuple[NodeStateView, ...]:
-    """The states of all cluster nodes (remote nodes have none of these values), or of one, in the document's order."""
+    """Return the states of all cluster nodes, or of the named one, in document order. Remote nodes are excluded."""
     status = document.section("status")
     if status is None:
         return ()
@@ -90,7 +93,7 @@ def node_states(document: Document, name: str | None = None) -> tuple[NodeStateV
 
 
 def remote_states(document: Document) -> tuple[RemoteStateView, ...]:
-    """The states of all nodes that are no members."""
+    """Return the states of all remote, guest and bundle nodes."""
     status = document.section("status")
     return tuple(_remote_state(each) for each in _REMOTE(status)) if status is not None else ()
 
@@ -99,7 +102,7 @@ _REMOTE = finder("node_state[@remote_node = 'true']")
 
 
 def remote_states_with(document: Document, what: Literal["host", "absent"]) -> tuple[RemoteStateView, ...]:
-    """Those of them in which this is not empty: few among many."""
+    """Return the states of the remote nodes whose attribute `what` is not empty."""
     status = document.section("status")
     return tuple(_remote_state(each) for each in _REMOTE_WITH[what](status)) if status is not None else ()
 
@@ -108,7 +111,7 @@ _REMOTE_WITH = {what: finder(f"node_state[@{what} != ''][@remote_node = 'true']"
 
 
 def remote_state(document: Document, name: str) -> RemoteStateView | None:
-    """That of one, whose id is its name; None where it has none."""
+    """Return the state of one remote node, or None if it has none. Its id equals its name."""
     status = document.section("status")
     element = document.child(status, "node_state", name) if status is not None else None
     return _remote_state(element) if element is not None and is_true(element.get("remote_node")) else None
@@ -129,18 +132,18 @@ def _remote_state(element: Element) -> RemoteStateView:
 
 
 def transient_attributes(document: Document, node_id: str) -> dict[str, str]:
-    """Name and value of each transient attribute of a node."""
+    """Return a node's transient attributes by name."""
     return transient_values(document, node_id)
 
 
 def resource_history(document: Document, node_id: str, resource: str) -> tuple[HistoryEntryView, ...]:
-    """What is recorded of one resource on a node."""
+    """Return the operation history of one resource on a node."""
     element = _history(document, node_id, resource)
     return _entries(element) if element is not None else ()
 
 
 def recorded_agent(document: Document, node_id: str, resource: str) -> tuple[str, str, str] | None:
-    """Class, provider and type of the agent whose results are recorded of a resource on a node; None: of none."""
+    """Return the class, provider and type in a resource's history on a node, or None if it has no history."""
     element = _history(document, node_id, resource)
     return None if element is None else _agent(element)
 
@@ -162,13 +165,13 @@ def _agent(history: Element) -> tuple[str, str, str]:
 
 
 def shutdown_lock(document: Document, node_id: str, resource: str) -> ShutdownLock | None:
-    """The lock of one resource to a node; None: there is none."""
+    """Return a resource's shutdown lock on a node, or None."""
     element = _history(document, node_id, resource)
     return None if element is None else _lock(element)
 
 
 def shutdown_locks(document: Document, node_id: str) -> tuple[ShutdownLock, ...]:
-    """All locks to a node."""
+    """Return all shutdown locks on a node."""
     return tuple(lock for element in _histories(document, node_id) if (lock := _lock(element)))
 
 
@@ -183,7 +186,7 @@ def _history(document: Document, node_id: str, resource: str) -> Element | None:
 
 
 def node_history(document: Document, node_id: str) -> tuple[HistoryEntryView, ...]:
-    """Everything that is recorded of a node's operations."""
+    """Return the operation history of all resources on a node."""
     return tuple(entry for element in _histories(document, node_id) for entry in _entries(element))
 
 
@@ -219,7 +222,7 @@ def _number(text: str | None, default: int) -> int:
 
 
 def _since(text: str | None) -> int:
-    """Feature sets before 3.18 write true, false, online and offline; later ones the time."""
+    """Parse a membership timestamp. Feature sets before 3.18 store true, false, online or offline instead."""
     if text == "online" or is_true(text):
         return 1
     return max(0, _number(text, 0))

@@ -1,4 +1,4 @@
-"""Reading the transient attributes of nodes, whoever wrote them: other programs give the elements ids of their own."""
+"""Reads transient node attributes, including those that other programs wrote with their own element ids."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from cib.tree.xml import Element
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, SHUTDOWN, attribute_id
 
 PRIVATE = "private"
-"""Marks the nvpair of a private attribute, which is in the CIB only while a member can't keep it elsewhere."""
+"""Marks the nvpair of a private attribute. These are in the CIB only while some member cannot store them elsewhere."""
 
 _BUILT_IN = (SHUTDOWN, "standby", "maintenance", "terminate", "site-name", "resource-discovery-enabled")
 _BUILT_IN_PREFIXES = ("#", FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE)
@@ -19,11 +19,11 @@ _NAMING = {
     "rsc_colocation": "node-attribute",
     "fencing-level": "target-attribute",
 }
-"""Where the configuration names an attribute of nodes."""
+"""Maps each tag that can refer to a node attribute to the XML attribute that holds the name."""
 
 
 def transient_values(document: Document, node_id: str, *, only_private: bool = False) -> dict[str, str]:
-    """Name and value of each transient attribute of a node."""
+    """Return a node's transient attributes by name."""
     return {
         pair.get("name", ""): pair.get("value", "")
         for _, _, pair in _pairs(document, node_id)
@@ -32,7 +32,7 @@ def transient_values(document: Document, node_id: str, *, only_private: bool = F
 
 
 def foreign_names(document: Document, node_id: str) -> set[str]:
-    """The attributes of a node that stand, or stand once more, under other ids than `cib.status` gives them."""
+    """Return the names of a node's attributes that occur under ids other than those that `cib.status` assigns."""
     set_id = f"status-{node_id}"
     return {
         pair.get("name", "")
@@ -43,7 +43,7 @@ def foreign_names(document: Document, node_id: str) -> set[str]:
 
 def _has_our_id(pair: Element, set_id: str) -> bool:
     name = pair.get("name", "")
-    # The first form is right for nearly all names, and costs less.
+    # The first comparison is cheaper and covers nearly all names.
     return pair.get("id") == f"{set_id}-{name.replace('#', '.')}" or pair.get("id") == attribute_id(set_id, name)
 
 
@@ -56,15 +56,15 @@ def _pairs(document: Document, node_id: str) -> Iterator[tuple[Element, Element,
 
 
 def may_decide(document: Document, name: str) -> bool:
-    """Whether a decision may depend on an attribute of nodes: it has a meaning, or the configuration names it.
+    """Return whether a node attribute can affect scheduling: it is built in, or the configuration refers to it.
 
-    Names are compared as they stand in ids, since no more is known of an attribute that a patch deletes.
+    Names are compared in their id form, because a patch gives only the id of a deleted attribute.
     """
     configuration = document.section("configuration")
     naming = () if configuration is None else configuration.iter(*_NAMING)
     named = {element.get(_NAMING[str(element.tag)], "") for element in naming}
     if any("%" in each for each in named):
-        return True  # it is made of what a pattern matches
+        return True  # The name depends on a pattern submatch, so it could be any attribute.
     wanted = attribute_id("", name)
     prefixes = tuple(attribute_id("", prefix) for prefix in _BUILT_IN_PREFIXES)
     return wanted.startswith(prefixes) or any(attribute_id("", each) == wanted for each in (*_BUILT_IN, *named))

@@ -1,1 +1,1 @@
-"""Bringing a configuration to a newer version of the grammar. Every step works on a copy, and tells what is lost."""
+"""Upgrades a configuration to a newer schema version. Each step works on a copy and reports lost settings."""

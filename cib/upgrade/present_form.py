@@ -1,11 +1,10 @@
-"""The form in which a configuration is used, whatever version is stored.
+"""Upgrades an old configuration in memory for the scheduler and the tools.
 
-Who decides by a configuration, or shows what it means, reads a copy in memory in which everything has its present name
-and place. The stored document stays as it is until somebody upgrades it (`cib.upgrade.steps`). That is what Pacemaker's
-scheduler and tools do, so that an old cib.xml runs unchanged.
+The stored document is unchanged until a user upgrades it (`cib.upgrade.steps`). Pacemaker's scheduler and tools do the
+same, so an old cib.xml works without modification.
 
-Forms that changed with pacemaker-4.0 need no copy: the policy engine knows both. Only documents for which
-`cib.tree.schema_versions.is_former` holds need this.
+Only schemas before 3.0 need this (see `cib.tree.schema_versions.is_former`). The scheduler understands both the 3.x and
+the 4.0 syntax.
 """
 
 from __future__ import annotations
@@ -20,18 +19,18 @@ from cib.values.reports import Report
 
 
 class PresentForm(NamedTuple):
-    """A document as it is used."""
+    """The result of upgrading a document in memory."""
 
     root: Element
-    """The `cib` element: the given one where it has this form already, otherwise a copy with an empty status."""
+    """The original `cib` element if no upgrade was needed, or else an upgraded copy with an empty status."""
     changes: tuple[Report, ...] = ()
-    """What was lost on the way, or means something else, as warnings."""
+    """Warnings about settings that were dropped or changed their meaning."""
 
 
 def present_form(root: Element) -> PresentForm:
-    """Return a document in the form in which it is used; the given one stays as it is.
+    """Return a document with current option names and locations, leaving the original unchanged.
 
-    Raises `SchemaError` where it can't be brought to that form: what it says would not be understood.
+    Raise `SchemaError` if the upgrade fails, because the configuration would otherwise be misread.
     """
     if not has_former_options(root):
         return PresentForm(root)
@@ -43,6 +42,6 @@ def present_form(root: Element) -> PresentForm:
 
 
 def in_present_form(root: Element) -> PresentForm:
-    """As `present_form`, with the status, which the given document loses if another is returned."""
+    """Upgrade a document in memory like `present_form`. If a copy is made, the status is moved into it."""
     form = present_form(root)
     return PresentForm(with_status_of(root, form.root), form.changes)

@@ -1,4 +1,4 @@
-"""What an upgrade has to tell: each thing that is lost, or means something else afterwards."""
+"""Warnings about settings that a schema upgrade drops or whose meaning it changes."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from cib.values.reports import Report
 
 
 class UpgradeReports:
-    """Collects reports in the order in which things are met."""
+    """Collects upgrade warnings in the order in which they arise."""
 
     def __init__(self) -> None:
         self.reports: list[Report] = []
 
     def lost(self, element: Element, text: str) -> None:
-        """Tell of an element, which is still as it was."""
+        """Record a warning about an element. Call this before the element's tag or id is changed."""
         line = element.sourceline or 0
         identity = element.get("id", "")
         self.reports.append(Report("upgrade.dropped", "warning", text, name_of(element), identity, line))

@@ -1,9 +1,9 @@
-"""Bringing a configuration to a newer version of the grammar.
+"""Upgrades a configuration to a newer schema, one major version at a time.
 
-Between versions of one major number nothing has to be changed: what the earlier accepts, the later accepts. From one
-major number to the next there is a transformation, which a document is spared that conforms to the next as it is.
+Minor versions are backward compatible and need no changes. Each major version has a transformation, which is skipped if
+the document already conforms.
 
-Source: what `cibadmin --upgrade` does.
+Source: the behaviour of `cibadmin --upgrade`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from cib.values.reports import Report
 
 
 class _Series(NamedTuple):
-    """The versions of one major number, and what makes a document of the one before ready for it."""
+    """The schemas of one major version, and the transformation from the previous major version."""
 
     first: str
     last: str
@@ -37,31 +37,29 @@ _SERIES = (
     _Series("pacemaker-4.0", "pacemaker-4.0", upgrade_to_4),
 )
 NEWEST = _SERIES[-1].last
-"""The newest version that there is."""
+"""The newest schema version."""
 LAST_OF_3 = _SERIES[-2].last
-"""The last version of the major number before."""
+"""The last 3.x schema version."""
 
 
 class Upgrade(NamedTuple):
-    """What became of a document."""
+    """The result of a schema upgrade."""
 
     root: Element
-    """The `cib` element in its new form; without what stood in the status, if it is not the given one."""
+    """The resulting `cib` element. If it is a copy, its status is empty."""
     version: str
-    """The newest version that it conforms to; empty when there is none from the claimed one on."""
+    """The newest schema that the result conforms to. Empty if it matches neither the declared one nor a later one."""
     changes: tuple[Report, ...]
-    """What was changed or dropped, as warnings."""
+    """Warnings about changed or dropped settings."""
     failures: tuple[Report, ...]
-    """Why it did not become newer."""
+    """The errors that prevented a further upgrade."""
 
 
 def upgrade(root: Element, grammars: Grammars | None = None, until: str = NEWEST) -> Upgrade:
-    """Return a document in the form of the newest version that it can be brought to. The given one stays as it is.
+    """Upgrade a copy of a document as far as possible, up to `until`, the last schema of a major version.
 
-    It goes no further than to `until`, the last version of a major number.
-
-    A document that does not conform to the version it claims, but to a later one, is taken for one of that. `none`
-    stays `none`: such a document is told nothing about.
+    A document that conforms to a later schema than it declares is treated as that version. A document with the schema
+    `none` is returned unchanged and without reports.
     """
     claim = root.get("validate-with", "")
     names = schema_names()
@@ -103,7 +101,7 @@ def upgrade(root: Element, grammars: Grammars | None = None, until: str = NEWEST
 
 
 def with_status_of(old: Element, new: Element) -> Element:
-    """Return the new form of a document with the status of the old one, which loses it."""
+    """Move the status section from `old` into the upgraded document `new`, and return `new`."""
     present, place = old.find("status"), new.find("status")
     if new is not old and present is not None and place is not None:
         new.replace(place, present)
@@ -115,7 +113,7 @@ def _wrong(root: Element, version: str, grammars: Grammars | None) -> tuple[Repo
 
 
 def _without_status(root: Element) -> Element:
-    """Return a copy with an empty status, which no version of the grammar looks into and which may be large."""
+    """Return a copy with an empty status. The status can be large, and no schema constrains it."""
     copied = shell_of(root)
     copied.extend([shell_of(child) if child.tag == "status" else copy.deepcopy(child) for child in root])
     return copied

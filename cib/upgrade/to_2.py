@@ -1,4 +1,4 @@
-"""From pacemaker-1.3 to 2.0: permissions become elements of one kind, and all of them stand in roles."""
+"""The upgrade from schema 1.3 to 2.0, which converts ACL rules to `acl_permission` elements inside roles."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ _KINDS = ("read", "write", "deny")
 
 
 def upgrade_to_2(root: Element) -> list[Report]:
-    """Change a document in place; returns what was lost."""
+    """Upgrade a document to schema 2.0 in place, and return warnings about lost settings."""
     lost: list[Report] = []
     for acls in root.iterfind("configuration/acls"):
         put_into_roles(acls, lost)
@@ -17,7 +17,7 @@ def upgrade_to_2(root: Element) -> list[Report]:
 
 
 def put_into_roles(acls: Element, lost: list[Report]) -> None:
-    """Change a section `acls` in place; `lost` gets what was lost."""
+    """Convert an `acls` section to the role-based syntax in place, appending any warnings to `lost`."""
     for holder in list(elements(acls)):
         if holder.tag == "acl_user":
             _user(acls, holder, lost)
@@ -26,7 +26,7 @@ def put_into_roles(acls: Element, lost: list[Report]) -> None:
 
 
 def _user(acls: Element, user: Element, lost: list[Report]) -> None:
-    """A user refers to roles; permissions of its own go into a role of their own."""
+    """Convert an `acl_user` to an `acl_target`, moving its direct permissions into a new role."""
     user.tag = "acl_target"
     permissions = [child for child in elements(user) if child.tag in _KINDS]
     for reference in user.iterchildren("role_ref"):

@@ -1,8 +1,9 @@
-"""From pacemaker-2.10 to 3.0: options get their present names and places.
+"""The upgrade from schema 2.10 to 3.0, which renames and moves obsolete options.
 
-Sets that stand for another one are written out first, so that each is changed as its own place asks for; those that
-are still equal in the end refer to their original again. Where Pacemaker loses something, we lose it too: the same
-document has to come out. Source: what `cibadmin --upgrade` does.
+Sets with an `id-ref` are expanded first, so that each is transformed for its own context. Copies that still equal their
+original become references again. The result must match Pacemaker's, so the same settings are lost.
+
+Source: the behaviour of `cibadmin --upgrade`.
 """
 
 from __future__ import annotations
@@ -27,11 +28,11 @@ _SETS = ("cluster_property_set", "instance_attributes", "meta_attributes")
 _COPY, _INSIDE, _NEW = "_cibtr-2_", "__cibtr-2_", "_2TO3_"
 _STICKINESS = ("resource-failure-stickiness", "resource_failure_stickiness")
 _ONCE_PER_RESOURCE = ("start", "promote")
-"""Operations whose `requires` became one of the resource."""
+"""Operations whose `requires` becomes a meta attribute of the resource."""
 
 
 def upgrade_to_3(root: Element) -> list[Report]:
-    """Change a document in place; returns what was lost or means something else now, an error where it cannot be."""
+    """Upgrade a document to schema 3.0 in place, and return reports about dropped or changed settings."""
     configuration = root.find("configuration")
     assert configuration is not None, "a valid document has one"
     _write_out(configuration)
@@ -53,7 +54,7 @@ def upgrade_to_3(root: Element) -> list[Report]:
 
 
 def _write_out(configuration: Element) -> None:
-    """Put copies in the place of sets that stand for another one; what stands for something else stays as it is."""
+    """Replace each set that has an `id-ref` with a copy of its target, if that is a set of the same kind."""
     for holder in [each for each in configuration.iter(*_SETS) if each.get("id-ref") is not None]:
         wanted = holder.get("id-ref", "")
         originals = [each for each in configuration.iter(name_of(holder)) if each.get("id") == wanted]
@@ -68,7 +69,7 @@ def _write_out(configuration: Element) -> None:
 
 
 def _refer_again(configuration: Element) -> None:
-    """Let copies that still say the same as their original stand for it again."""
+    """Turn expanded sets back into references if they still equal their originals."""
     for written in [each for each in configuration.iter(*_SETS) if each.get("id", "").startswith(_COPY)]:
         wanted = written.get("id", "").removeprefix(_COPY)
         originals = [each for each in configuration.iter(name_of(written)) if each.get("id") == wanted]
@@ -77,7 +78,7 @@ def _refer_again(configuration: Element) -> None:
 
 
 def _content(element: Element) -> tuple[object, ...]:
-    """What an element says, apart from ids."""
+    """Return a comparable representation of an element that ignores ids."""
     attributes = sorted((str(name), str(value)) for name, value in element.attrib.items() if name != "id")
     return (name_of(element), attributes, [_content(child) for child in elements(element)])
 
@@ -102,12 +103,12 @@ def _names(holders: list[Element]) -> set[str]:
 
 
 class _Step:
-    """Changes one configuration."""
+    """Applies the schema 3.0 transformations to one configuration."""
 
     def __init__(self, configuration: Element, told: UpgradeReports) -> None:
         self._configuration = configuration
         self._defaults: dict[str, list[Element]] = {"op_defaults": [], "rsc_defaults": []}
-        """What becomes a default, by section."""
+        """The nvpairs to move into each defaults section."""
         self._told = told
 
     # cluster options
@@ -161,7 +162,7 @@ class _Step:
     # resources
 
     def parameters(self, resource: Element) -> None:
-        """Give parameters of fencing devices their present names."""
+        """Rename or drop obsolete fence device parameters."""
         for holder in list(resource.iterchildren("instance_attributes")):
             for pair, name, value in _pairs(holder):
                 renamed = fencing_parameter(name, value)
@@ -179,7 +180,7 @@ class _Step:
             _remove_if_empty(holder)
 
     def meta_attributes(self, resource: Element) -> None:
-        """Stop what was isolated in a way that is gone, and turn a failure stickiness into a threshold."""
+        """Stop resources that use the removed isolation feature, and convert failure stickiness to a threshold."""
         for holder in list(resource.iterchildren("meta_attributes")):
             first = True
             for pair, name, value in _pairs(holder):
@@ -191,7 +192,7 @@ class _Step:
                     self._told.lost(
                         pair, f"{name} does not exist any more; the resource is stopped, use a bundle instead"
                     )
-                # Of several the first remains, and only if it is the first pair of the set.
+                # In a set without a rule, a converted pair is kept only if it is the first.
                 if renamed == ("", "") or (holder.find("rule") is None and not first):
                     holder.remove(pair)
                     if name not in ISOLATION:
@@ -203,7 +204,7 @@ class _Step:
             _remove_if_empty(holder)
 
     def operations(self, resource: Element) -> None:
-        """Move what an operation requires to the resource, and what is no parameter of it to its meta attributes."""
+        """Move `requires` from operations to the resource, and misplaced operation parameters to meta attributes."""
         new: dict[str, Element] = {}
         for operation in resource.iterfind("operations/op"):
             for holder in list(operation.iterchildren("meta_attributes", "instance_attributes")):
@@ -245,7 +246,7 @@ class _Step:
 
 
 def _like(holder: Element, identity: str) -> Element:
-    """Return new meta attributes with the score and the rule of a set."""
+    """Return a new `meta_attributes` set with the same score and rule as `holder`."""
     new = new_element("meta_attributes", id=identity)
     if (score := holder.get("score")) is not None:
         new.set("score", score)
@@ -254,7 +255,10 @@ def _like(holder: Element, identity: str) -> Element:
 
 
 def _to_operation_meta(operation: Element) -> None:
-    """Move what is no parameter out of the parameters; of what a later set without a rule has as well, only that."""
+    """Move an operation's misplaced instance attributes to its meta attributes.
+
+    An attribute is dropped instead if a later set without a rule also defines it.
+    """
     holders = list(operation.iterchildren("instance_attributes"))
     moved: list[tuple[Element, list[Element]]] = []
     for place, holder in enumerate(holders):
@@ -278,7 +282,7 @@ def _to_operation_meta(operation: Element) -> None:
 
 
 def _meta_attribute(name: str, value: str) -> tuple[str, str] | None:
-    """Return the new name and value; empty where there is none, None where all stays as it is."""
+    """Return an obsolete meta attribute's new name and value: empty strings to drop it, or None to keep it."""
     if name in ISOLATION:
         return "target-role", "Stopped"
     if name in _STICKINESS:

@@ -1,7 +1,8 @@
-"""From pacemaker-3.10 to 4.0: what was deprecated for long gets its present form, or goes.
+"""The upgrade from schema 3.10 to 4.0, which converts or removes deprecated syntax.
 
-Elements that stand for another one go on doing so; where that one is removed, the first of them takes its place.
-Source: what `cibadmin --upgrade` of Pacemaker 3.0 does.
+References by `id-ref` are preserved. If their target is removed, the first reference receives its content.
+
+Source: the behaviour of `cibadmin --upgrade` in Pacemaker 3.0.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from cib.values.reports import Report
 from cib.values.scalars import ValueFormatError, parse_score
 
 PREFIX = "pcmk__3_10_upgrade-"
-"""What ids begin with that an upgrade makes."""
+"""The prefix of the ids that the upgrade generates."""
 _SETS = frozenset({"cluster_property_set", "instance_attributes", "meta_attributes", "utilization"})
 _FIRST_SET = "cib-bootstrap-options"
 _GONE_META = {
@@ -27,7 +28,7 @@ _LEVELS_MAX = 9
 
 
 def upgrade_to_4(root: Element) -> list[Report]:
-    """Change a document in place; returns what was lost or means something else now."""
+    """Upgrade a document to schema 4.0 in place, and return warnings about dropped or changed settings."""
     configuration = root.find("configuration")
     assert configuration is not None, "a valid document has one"
     told = UpgradeReports()
@@ -50,7 +51,7 @@ def upgrade_to_4(root: Element) -> list[Report]:
 
 
 def _write_out_named_pairs(configuration: Element) -> None:
-    """A pair that stood for another one under a name of its own becomes one of its own."""
+    """Replace each nvpair that has both `id-ref` and `name` with an independent nvpair."""
     for pair in list(configuration.iter("nvpair")):
         wanted, name = pair.get("id-ref"), pair.get("name")
         if wanted is None or name is None:
@@ -71,7 +72,7 @@ def _by_id(configuration: Element, wanted: str) -> Element | None:
 
 
 def _sort_sets(parent: Element) -> None:
-    """Sets stand last, and the one that counts most first among them."""
+    """Move an element's nvpair sets after its other children, highest precedence first."""
     holders = [child for child in elements(parent) if name_of(child) in _SETS]
     for holder in holders:
         parent.remove(holder)
@@ -129,7 +130,7 @@ def _drop_meta_attribute(holder: Element, pair: Element, place: str, told: Upgra
 
 
 def _keep_one_of_each_name(configuration: Element, holder: Element) -> None:
-    """Of several pairs of one name the one remains that counted: the first, or the first after the last #default."""
+    """Remove duplicate nvpairs, keeping the effective one: the first, or the first after the last `#default`."""
     by_name: dict[str, list[Element]] = {}
     for pair in holder.iterchildren("nvpair"):
         wanted = pair.get("id-ref")
@@ -183,7 +184,7 @@ def _drop_high_levels(configuration: Element, told: UpgradeReports) -> None:
 
 
 def _restore_referenced(configuration: Element, before: Element) -> None:
-    """Where something was removed that others stand for, let the first of them have its content."""
+    """Replace the first reference to each removed element with a copy of that element."""
     known = {each.get("id") for each in configuration.iter("*")}
     for reference in list(configuration.iter("*")):
         wanted = reference.get("id-ref")
@@ -197,7 +198,7 @@ def _restore_referenced(configuration: Element, before: Element) -> None:
 
 
 def _repair_permissions(configuration: Element, told: UpgradeReports) -> None:
-    """A permission for something that is gone is one for nothing: were it left out, another might count instead."""
+    """Make ACL permissions for removed elements match nothing. Deleting them could let other permissions apply."""
     known = {each.get("id") for each in configuration.iter("*")}
     permissions = list(configuration.iter("acl_permission"))
     for permission in permissions:
@@ -211,11 +212,11 @@ def _repair_permissions(configuration: Element, told: UpgradeReports) -> None:
         )
 
 
-# From pacemaker-3.10 to 4.0: a location has one rule, and no constraint has a lifetime.
+# In schema 4.0, a location constraint has at most one rule, and constraints have no lifetime.
 
 
 def spell_out_locations(configuration: Element, prefix: str, told: UpgradeReports) -> None:
-    """Make a location of each rule, and a condition of each lifetime. `prefix` begins all new ids."""
+    """Create one location constraint per rule, and convert lifetimes to rules. New ids start with `prefix`."""
     section = configuration.find("constraints")
     assert section is not None, "a valid document has them"
     for constraint in list(elements(section)):
@@ -240,7 +241,7 @@ def _drop_lifetime(constraint: Element, told: UpgradeReports) -> None:
 
 
 def _split(location: Element, prefix: str) -> list[Element]:
-    """Return one location for each rule. What they share stands in the first, and the others refer to it."""
+    """Return one location constraint per rule. The first holds the shared children, and the others refer to them."""
     parts: list[Element] = []
     for number, rule in enumerate(location.findall("rule"), 1):
         part = new_element("rsc_location", **{str(name): str(value) for name, value in location.attrib.items()})
@@ -256,7 +257,7 @@ def _split(location: Element, prefix: str) -> list[Element]:
 
 
 def _as_references(element: Element) -> Element:
-    """Return what stands for an element: itself by its id, or, where it has none, the same with such children."""
+    """Return an `id-ref` to an element. If it has no id, return a copy whose children are references."""
     name = str(element.tag)
     if (identity := element.get("id") or element.get("id-ref")) is not None:
         return new_element(name, **{"id-ref": identity})
@@ -266,7 +267,7 @@ def _as_references(element: Element) -> Element:
 
 
 def _follow(configuration: Element, old: str, new: list[str]) -> None:
-    """Permissions for a location hold for all that became of it."""
+    """Make the ACL permissions for a location constraint apply to all constraints that it was split into."""
     any_of_them = " or ".join([f"@id = '{name}'" for name in new])
     for permission in configuration.iter("acl_permission"):
         if permission.get("reference") == old:
@@ -275,9 +276,9 @@ def _follow(configuration: Element, old: str, new: list[str]) -> None:
 
 
 def _lifetime_as_rule(location: Element, prefix: str) -> None:
-    """Let a location hold if its own condition and one of those of its lifetime do.
+    """Replace a location's lifetime with a rule that requires the original condition and any lifetime rule.
 
-    The score stands at the outer rule, where it counts.
+    The score is copied to the outer rule, because only that one is used.
     """
     lifetime = location.find("lifetime")
     if lifetime is None:
@@ -310,7 +311,7 @@ def _node_rule(location: Element, identity: str) -> Element:
 
 
 def _original(rule: Element) -> Element:
-    """Return the rule that this one stands for, or itself."""
+    """Return a rule, following its `id-ref` if it has one."""
     wanted = rule.get("id-ref")
     if wanted is None:
         return rule
@@ -318,7 +319,7 @@ def _original(rule: Element) -> Element:
     return next((each for each in top.iter("rule") if each.get("id") == wanted), rule)
 
 
-# From pacemaker-3.10 to 4.0: resources of kinds that are gone are removed, with all that depends on them.
+# Schema 4.0 removes some kinds of resource. Their dependent objects are removed with them.
 
 
 _GONE_CLASSES = frozenset({"nagios", "upstart"})
@@ -326,7 +327,7 @@ _REFERENCES = ("rsc", "with-rsc", "first", "then")
 
 
 def remove_unsupported(configuration: Element, told: UpgradeReports) -> None:
-    """Remove resources that no version from 4.0 on can run."""
+    """Remove nagios, upstart and rkt resources, which schema 4.0 does not support."""
     gone: set[str] = set()
     for resource in [*configuration.iter("template"), *configuration.iter("primitive")]:
         standard = resource.get("class", "").lower()
@@ -355,7 +356,7 @@ def _remove(element: Element, gone: set[str]) -> None:
 
 
 def _remove_constraints(configuration: Element, gone: set[str]) -> None:
-    """Remove constraints of what is gone; those with sets stay as long as anything is left in one."""
+    """Remove the constraints on removed resources. A set constraint is kept while any of its sets has members."""
     for reference in list(configuration.iter("resource_ref")):
         if reference.get("id") in gone:
             _drop(reference)

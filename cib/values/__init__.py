@@ -1,4 +1,4 @@
-"""What stands in a CIB as text, read and written: scores, durations, dates, rules, patterns, versions, digests.
+"""Parsing and formatting of CIB values: scores, durations, dates, rules, patterns, versions and digests.
 
-Knows neither documents nor XML libraries.
+This package depends on neither `Document` nor an XML library.
 """

@@ -1,6 +1,6 @@
-"""Names of attributes that programs count in: failures of resources on nodes, versions of a CIB.
+"""Names of the attributes that the cluster maintains, such as fail counts, promotion scores and CIB versions.
 
-Loads nothing that is slow to import: tools need it before they have asked anybody.
+Tools import this module at startup, so it must avoid slow imports.
 """
 
 from __future__ import annotations
@@ -12,54 +12,53 @@ import msgspec
 from ipc.digits import is_number
 
 VERSION_ATTRIBUTES = ("admin_epoch", "epoch", "num_updates")
-"""Of a `cib` element: they hold its version, most significant first."""
+"""The attributes of `cib` that hold its version, most significant first."""
 FAIL_COUNT = "fail-count-"
 LAST_FAILURE = "last-failure-"
 LEFT_RUNNING = "left-running"
-"""What a node left running when its cluster software was stopped."""
+"""The node attribute that lists the resources left running when the node's cluster services stopped."""
 SHUTDOWN = "shutdown"
 DRILL = "drill"
 """Marks the node of a drill in progress."""
 DRILL_STANDBY = "yes"
 """The value that a drill gives `standby`. Tools write `on` or `true`, so the two can be distinguished."""
 UNFENCED = "#node-unfenced"
-"""Since when a node has its disks and ports back; it ends with its membership, and so does what goes with it."""
+"""The time when a node was unfenced. It is cleared with the digests below when the node leaves the cluster."""
 DIGESTS_ALL, DIGESTS_SECURE = "#digests-all", "#digests-secure"
-"""By which parameters of which devices that was done."""
+"""Digests of the device parameters with which the node was unfenced."""
 PROMOTION_SCORE = "master-"
 
 
 def attribute_id(set_id: str, name: str) -> str:
-    """Return the id of the nvpair of an attribute: characters that ids may not have become dots."""
+    """Return the nvpair id for an attribute, replacing characters that are invalid in ids with dots."""
     return "".join(
         [each if each.isascii() and (each.isalnum() or each in "_.-") else "." for each in f"{set_id}-{name}"]
     )
 
 
 def base_name(resource: str) -> str:
-    """An id without the number of an instance."""
+    """Return a resource id without its clone instance number."""
     name, separator, number = resource.rpartition(":")
     return name if separator and number.isdigit() else resource
 
 
 def fail_count_name(resource: str, operation: str, interval_ms: int) -> str:
-    """`fail-count-RESOURCE#OPERATION_INTERVAL`; the resource as operations name it, with its number where instances are
-    told apart."""
+    """Return `fail-count-RESOURCE#OPERATION_INTERVAL`. For unique clones, `resource` includes the instance number."""
     return f"{FAIL_COUNT}{resource}#{operation}_{interval_ms}"
 
 
 def promotion_score_name(resource: str) -> str:
-    """`master-RESOURCE`: how much a node is to have the promoted instance."""
+    """Return `master-RESOURCE`, the name of the node attribute that holds the promotion score."""
     return f"{PROMOTION_SCORE}{resource}"
 
 
 def last_failure_name(resource: str, operation: str, interval_ms: int) -> str:
-    """`last-failure-RESOURCE#OPERATION_INTERVAL`, whose value is the wall clock in seconds."""
+    """Return `last-failure-RESOURCE#OPERATION_INTERVAL`, the name of the attribute with the failure's Unix time."""
     return f"{LAST_FAILURE}{resource}#{operation}_{interval_ms}"
 
 
 class FailureName(msgspec.Struct):
-    """A fail count's or last failure's name, taken apart."""
+    """The components of a `fail-count-` or `last-failure-` attribute name."""
 
     resource: str
     operation: str
@@ -67,7 +66,7 @@ class FailureName(msgspec.Struct):
 
     @classmethod
     def parse(cls, name: str) -> FailureName | None:
-        """Read an attribute's name; None where it is neither."""
+        """Parse an attribute name. Return None unless it is a fail count or last-failure attribute."""
         for prefix in (FAIL_COUNT, LAST_FAILURE):
             if name.startswith(prefix):
                 resource, hash_, rest = name[len(prefix) :].rpartition("#")
@@ -78,9 +77,10 @@ class FailureName(msgspec.Struct):
 
 
 def failures_of(names: Iterable[str], resource: str, operation: str = "", interval_ms: int = -1) -> tuple[str, ...]:
-    """Those of `names` that are failures of this resource (empty: of any), operation (empty) and interval (-1).
+    """Return the failure attributes in `names` that match a resource, operation and interval.
 
-    A resource without a number stands for all its instances; the number of one that is not told apart does not count.
+    An empty string or -1 matches anything. A resource id without an instance number matches all instances. The number
+    is ignored for anonymous clones.
     """
     found = []
     for name in names:
@@ -94,7 +94,7 @@ def failures_of(names: Iterable[str], resource: str, operation: str = "", interv
 
 
 def scores_of(names: Iterable[str], resource: str) -> tuple[str, ...]:
-    """Those of `names` that are promotion scores of a resource or its instances."""
+    """Return the attributes in `names` that are promotion scores of a resource or its instances."""
     scores = [name for name in names if name.startswith(PROMOTION_SCORE)]
     return tuple([name for name in scores if _concerns(name.removeprefix(PROMOTION_SCORE), resource)])
 

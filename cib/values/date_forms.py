@@ -1,4 +1,4 @@
-"""ISO 8601 durations and periods, and the forms in which dates and durations are shown to people."""
+"""Parses ISO 8601 durations and periods, and formats dates and durations for display."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from cib.values.dates import DAY_S, Duration, add_duration, calendar, parse_mome
 from cib.values.scalars import ValueFormatError, whole_number
 
 CALENDAR, ORDINAL, WEEK, SECONDS, EPOCH = "calendar", "ordinal", "week", "seconds", "epoch"
-"""How a date is written: 2026-03-01, 2026-060, 2026-W09-7; or as seconds since the first year, since the epoch."""
+"""Date formats: 2026-03-01, 2026-060, 2026-W09-7, seconds since year 1, and seconds since the Unix epoch."""
 _FIRST_YEAR_S = -62_135_596_800
 _DURATION = "an ISO 8601 duration (such as P1M or PT1H30M)"
 _PERIOD = "an ISO 8601 period (such as 2005-040/2005-043 or 2005-040/P1M)"
@@ -18,9 +18,10 @@ _TIME_UNITS = {"H": "hours", "M": "minutes", "S": "seconds"}
 
 
 def parse_duration(text: str) -> Duration:
-    """Return the amounts of a duration; raises `ValueFormatError`.
+    """Parse an ISO 8601 duration. Raise `ValueFormatError` if it is malformed.
 
-    The T is only needed to tell minutes from months. Of several years or months the last counts, all else adds up.
+    `T` is needed only to distinguish minutes from months. If years or months are repeated, the last value is used.
+    Other repeated units are added up.
     """
     if not text.startswith("P"):
         raise ValueFormatError(text, _DURATION)
@@ -46,7 +47,7 @@ def parse_duration(text: str) -> Duration:
 
 
 def negated(duration: Duration) -> Duration:
-    """Return the duration that leads back."""
+    """Return the duration with every component negated."""
     return Duration(
         -duration.years, -duration.months, -duration.weeks, -duration.days,
         -duration.hours, -duration.minutes, -duration.seconds,
@@ -54,9 +55,9 @@ def negated(duration: Duration) -> Duration:
 
 
 def parse_period(text: str, zone: tzinfo, now: int) -> tuple[tuple[int, tzinfo], tuple[int, tzinfo]]:
-    """Return start and end, each with the zone in which it is said; raises `ValueFormatError`.
+    """Parse an ISO 8601 period into its start and end, each with its time zone, or raise `ValueFormatError`.
 
-    One of the two may be a duration. A duration alone begins now.
+    Either side may be a duration. A duration on its own starts at `now`.
     """
     first, slash, second = text.partition("/")
     if first.startswith("P"):
@@ -74,7 +75,7 @@ def parse_period(text: str, zone: tzinfo, now: int) -> tuple[tuple[int, tzinfo],
 
 
 def written(instant: int, zone: tzinfo = UTC, form: str = CALENDAR) -> str:
-    """Return an instant as clocks of a zone show it, with their offset; as seconds it is the same everywhere."""
+    """Format a Unix time in a time zone, with its UTC offset. The formats in seconds ignore the zone."""
     if form == SECONDS:
         return str(instant - _FIRST_YEAR_S)
     if form == EPOCH:

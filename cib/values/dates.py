@@ -1,10 +1,10 @@
-"""ISO 8601 dates and times, and the calendar arithmetic of date rules.
+"""ISO 8601 dates and times, and the calendar arithmetic for date rules.
 
-Instants are whole seconds since the epoch. Calendar (2026-03-01), ordinal (2005-020) and week dates (2005-W03-4) are
-understood. A time without an offset is in the zone that the caller names, a date without any time begins at midnight
-UTC, a time without a date is meant for today.
+An instant is a Unix time in whole seconds. Calendar (2026-03-01), ordinal (2005-020) and week dates (2005-W03-4) are
+accepted. A time without an offset uses the caller's time zone. A date without a time means midnight UTC, and a time
+without a date means today.
 
-Source: Pacemaker's date syntax, which passes over what follows a date that it understood.
+Source: Pacemaker's date syntax, which ignores text after a valid date.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ DAY_S = 86_400
 _EPOCH_DAY = 719_163
 """Day 1 is 0001-01-01, as `date.toordinal` counts."""
 _CYCLE_YEARS, _CYCLE_DAYS = 400, 146_097
-"""After so many years the calendar repeats itself, weekdays included. `date` ends with 9999, rules need not."""
+"""The period of the Gregorian calendar, including weekdays. It lets rules use years beyond `date`'s 9999."""
 _LAST_CYCLE = 24
-"""The last whole cycle that `date` has."""
+"""The last 400-year cycle that `date` can represent."""
 
 
 class Duration(msgspec.Struct):
@@ -47,15 +47,15 @@ class DatePattern(msgspec.Struct):
 
 
 def parse_instant(text: str, zone: tzinfo = UTC, now: int | None = None) -> int:
-    """Return the instant that `text` names in seconds since the epoch; raises `ValueFormatError`.
+    """Parse a date and time into a Unix time. Raise `ValueFormatError` if it is malformed.
 
-    A time without a date needs `now`, whose day it is on.
+    A time without a date requires `now`, which supplies the day.
     """
     return parse_moment(text, zone, now)[0]
 
 
 def parse_moment(text: str, zone: tzinfo = UTC, now: int | None = None) -> tuple[int, tzinfo]:
-    """Return what `parse_instant` does, and the zone in which the text says it."""
+    """Parse a date and time like `parse_instant`, and also return its time zone."""
     stripped = text.strip()
     if stripped == "epoch":
         return 0, UTC
@@ -74,7 +74,7 @@ def parse_moment(text: str, zone: tzinfo = UTC, now: int | None = None) -> tuple
 
 
 def is_time_alone(text: str) -> bool:
-    """Say whether a text is a time without a date, which means another instant on each day."""
+    """Return whether the text is a time of day without a date."""
     return text.startswith("T") or text[1:2] == ":" or text[2:3] == ":"
 
 
@@ -86,8 +86,8 @@ def _digits_end(text: str, start: int) -> int:
 
 
 def _read_day(text: str, whole: str) -> tuple[int, int]:
-    """Return the day that a text begins with, and where what follows it begins."""
-    # By hand: regular expressions cost a tool more at its start than its decision about a small cluster.
+    """Parse the date at the start of `text`. Return its day number and the offset after it."""
+    # Compiling regular expressions would take a tool longer than scheduling a small cluster.
     end = _digits_end(text, 0)
     digits, mark = text[:end], text[end : end + 1]
     try:
@@ -105,7 +105,7 @@ def _read_day(text: str, whole: str) -> tuple[int, int]:
 
 
 def _read_month_or_day(year: int, text: str, start: int) -> tuple[int, int]:
-    """Go on after the year: a month and its day, or the day of the year."""
+    """Parse the part of a date after the year: a month and day, or a day of the year."""
     end = _digits_end(text, start)
     first = int(text[start:end])
     after = _digits_end(text, end + 1)
@@ -125,7 +125,7 @@ def _read_week_day(year: int, text: str, start: int) -> tuple[int, int]:
 
 
 def _read_time(text: str, whole: str) -> tuple[int, tzinfo | None]:
-    """Return the seconds since midnight, and the zone where the time has an offset."""
+    """Parse a time into seconds since midnight, and a time zone if it has an offset."""
     if text and not "0" <= text[0] <= "9":
         raise ValueFormatError(whole, _EXPECTED)
     second, end = _read_clock(text, 0)
@@ -145,7 +145,7 @@ def _read_time(text: str, whole: str) -> tuple[int, tzinfo | None]:
 
 
 def _read_clock(text: str, start: int) -> tuple[int, int]:
-    """Return hours, minutes and seconds (12, 12:30, 123000) in seconds, -1 where one is too great, and their end."""
+    """Parse a time such as 12, 12:30 or 123000. Return the seconds (-1 if out of range) and the end offset."""
     end = _digits_end(text, start)
     parts = [text[at : min(at + 2, end)] for at in range(start, end, 2)][:3]
     while len(parts) < 3 and text[end : end + 1] == ":":
@@ -159,7 +159,7 @@ def _read_clock(text: str, start: int) -> tuple[int, int]:
 
 
 def fixed_zone(offset_s: int) -> tzinfo:
-    """Return the zone that is always so many seconds ahead of UTC."""
+    """Return a time zone with a fixed UTC offset in seconds."""
     return timezone(timedelta(seconds=offset_s)) if offset_s else UTC
 
 
@@ -167,10 +167,10 @@ def fixed_zone(offset_s: int) -> tzinfo:
 
 
 def day_of(year: int, month: int, day: int) -> int:
-    """Return the number of a calendar date; raises `ValueError` where there is no such day."""
+    """Return the ordinal day number of a date. Raise `ValueError` if the date does not exist."""
     if year < 1:
         raise ValueError("years begin with 1")
-    if month > 12 or day > 31:  # of a very great one `date` raises something else
+    if month > 12 or day > 31:  # `date` would raise OverflowError for huge values.
         raise ValueError("there is no such day")
     return _day_of(year, month, day)
 
@@ -198,13 +198,13 @@ def _days_in(year: int) -> int:
 
 
 def calendar(day: int) -> tuple[int, date]:
-    """Return what is to be added to the years of the date that comes with it to have the date of a day."""
+    """Convert a day number to (year offset, date). Add the offset to the date's year to get the real year."""
     cycles, rest = divmod(day - 1, _CYCLE_DAYS)
     return cycles * _CYCLE_YEARS, date.fromordinal(rest + 1)
 
 
 def wall_clock(instant: int, zone: tzinfo) -> tuple[int, int]:
-    """Return the day and the seconds since its midnight that clocks of a zone show at an instant."""
+    """Convert a Unix time to a local day number and seconds since midnight."""
     day, second = divmod(instant, DAY_S)
     day += _EPOCH_DAY
     if zone is not UTC:
@@ -216,7 +216,7 @@ def wall_clock(instant: int, zone: tzinfo) -> tuple[int, int]:
 
 
 def instant_at(day: int, second: int, zone: tzinfo) -> int:
-    """Return the instant at which clocks of a zone show this."""
+    """Convert a local day number and seconds since midnight to a Unix time."""
     instant = (day - _EPOCH_DAY) * DAY_S + second
     if zone is UTC:
         return instant
@@ -226,16 +226,16 @@ def instant_at(day: int, second: int, zone: tzinfo) -> int:
 
 
 def _in_reach(day: int) -> date:
-    """Return the date of a day; far from now that of another year with the same calendar."""
+    """Return the date for a day number, shifted by whole 400-year cycles if it is outside the supported range."""
     cycles, rest = divmod(day - 1, _CYCLE_DAYS)
     return date.fromordinal(max(1, min(cycles, _LAST_CYCLE - 1)) * _CYCLE_DAYS + rest + 1)
 
 
 def add_duration(instant: int, duration: Duration, zone: tzinfo = UTC) -> int:
-    """Return the instant later by `duration`.
+    """Add a duration to a Unix time.
 
-    A year later is the same number of days into the year, a month later the same day of the month or its last one.
-    Hours pass whatever clocks are set to meanwhile.
+    Adding years keeps the day of the year. Adding months keeps the day of the month, or uses the month's last day.
+    Hours are elapsed time, regardless of daylight saving changes.
     """
     day, second = wall_clock(instant, zone)
     if duration.years:
@@ -254,7 +254,7 @@ def add_duration(instant: int, duration: Duration, zone: tzinfo = UTC) -> int:
 
 
 def compare_with_pattern(instant: int, pattern: DatePattern, zone: tzinfo = UTC) -> int:
-    """Return 0 where every unit of the pattern holds, else -1 or 1: the first that does not is below or above it."""
+    """Return 0 if a time matches a `date_spec`, or else -1 or 1 if the first mismatched unit is too low or too high."""
     day, second = wall_clock(instant, zone)
     more, current = calendar(day)
     week_year, week, weekday = current.isocalendar()

@@ -1,4 +1,4 @@
-"""What may be asked of an element by whoever only reads a document."""
+"""A read-only protocol for XML elements that is independent of the XML library."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ class Attributes(Sized, Protocol):
 
 
 class Element(Protocol):
-    """An element, or a comment: that is only met as a child, and its tag is no text."""
+    """A read-only XML element or comment. Comments occur only as children, and their tag is not a string."""
 
     @property
     def tag(self) -> object: ...
@@ -23,7 +23,7 @@ class Element(Protocol):
     def attrib(self) -> Attributes: ...
     @property
     def sourceline(self) -> int | None:
-        """The line in the file; None where it is not known."""
+        """The line number in the source file, or None if unknown."""
 
     @overload
     def get(self, name: str, /) -> str | None: ...
@@ -33,17 +33,20 @@ class Element(Protocol):
         """Return names and values of the attributes."""
 
     def find(self, name: str, /) -> Element | None:
-        """Return the first child of a name."""
+        """Return the first child with this tag."""
 
     def findall(self, name: str, /) -> Sequence[Element]:
-        """Return the children of a name."""
+        """Return all children with this tag."""
 
     def getparent(self) -> Element | None: ...
     def iter(self, name: str = ..., /) -> Iterator[Element]:
-        """Iterate over this element and all inside, in document order; of a name, or * for elements alone."""
+        """Iterate over this element and its descendants in document order.
+
+        Filter by tag, or by `*` to skip comments.
+        """
 
     def iterchildren(self, name: str = ..., /) -> Iterator[Element]:
-        """Iterate over the children, as `iter`."""
+        """Iterate over the children, with the same filter as `iter`."""
 
     def __iter__(self) -> Iterator[Element]: ...
 
@@ -54,6 +57,6 @@ def name_of(element: Element) -> str:
 
 
 def described(element: Element) -> str:
-    """Return an element as sentences name it: `<primitive id='web'>`."""
+    """Describe an element for use in messages, such as `<primitive id='web'>`."""
     identity = element.get("id")
     return f"<{name_of(element)} id='{identity}'>" if identity is not None else f"<{name_of(element)}>"

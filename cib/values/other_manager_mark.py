@@ -1,8 +1,8 @@
-"""The node attribute that says that another cluster manager still runs on a node, and what it knew of the node.
+"""The node attribute which records that a node is still run by another cluster manager during a migration.
 
-Its value has the node's transient attributes, as agents have noted them: `master-db=100 pgsql-status=PRI`. A node that
-is about to go writes it beforehand, with the life in which it does (`#life=12`), and with the engine where it only goes
-to another one (`#engine=corosync`).
+Its value holds the node's transient attributes, such as `master-db=100 pgsql-status=PRI`. A node writes it before it
+leaves, adding its incarnation (`#life=12`). If it only changes to another cluster stack, it adds that too
+(`#engine=corosync`).
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ _NOTHING = "yes"
 
 
 def to_text(attributes: Mapping[str, str]) -> str:
-    """The mark's value."""
+    """Encode attributes as the value of `runs-other-manager`."""
     return " ".join(f"{quote(name, safe='/#')}={quote(value)}" for name, value in attributes.items()) or _NOTHING
 
 
 def from_text(text: str) -> dict[str, str]:
-    """Read a mark's value."""
+    """Decode the attributes from a value of `runs-other-manager`."""
     pairs = (word.partition("=") for word in text.split())
     return {unquote(name): unquote(value) for name, equals, value in pairs if equals}

@@ -1,8 +1,7 @@
-"""Digests of operation parameters, by which a change of a resource's definition is noticed.
+"""Digests of operation parameters, used to detect that a resource's definition has changed.
 
-The controller writes them into the operation history; the policy engine compares them with what the
-present configuration gives. Both go through this module, so that they agree, also with documents that
-Pacemaker wrote.
+The controller records them in the operation history, and the scheduler compares them with the current configuration.
+Both use this module, which also matches the digests that Pacemaker writes.
 
 Source: Pacemaker's operation digests (feature set 3.x, MD5 of a canonical `parameters` element).
 """
@@ -14,16 +13,16 @@ from collections.abc import Collection, Mapping
 from cib.values.scalars import compare_versions
 
 try:
-    # What hashlib takes where OpenSSL is missing: to load that costs a tool more than all digests of a small cluster.
+    # Use hashlib's built-in fallback. Loading OpenSSL takes longer than computing all digests of a small cluster.
     from _md5 import md5  # type: ignore[import-not-found]
 except ImportError:
     from hashlib import md5
 
 FEATURE_SET = "3.20.5"
-"""The Pacemaker feature set whose meaning of the document is implemented."""
+"""The Pacemaker feature set that Pacekeeper implements."""
 
 WITH_REMOTE_NODES = "3.20.5.1"
-"""That of a document whose remote nodes, guests or bundles are in use: the highest that is accepted."""
+"""The feature set of a CIB that uses remote nodes, guests or bundles. No higher one is accepted."""
 
 SECURE_DIGEST_SINCE = "3.16.0"
 """First feature set in which secure digests cover the same names as full ones."""
@@ -49,9 +48,9 @@ DEFAULT_SECRETS = ("passwd", "password", "user")
 
 
 def filter_parameters(attributes: Mapping[str, str], interval_ms: int) -> dict[str, str]:
-    """Return the attributes of an action that count for its digest.
+    """Return the attributes of an action that its digest covers.
 
-    Meta-attributes do not, but the timeout of a recurring operation does.
+    Meta attributes are excluded, except for the timeout of a recurring operation.
     """
     kept: dict[str, str] = {}
     for name, value in attributes.items():
@@ -73,14 +72,14 @@ def digest_parameters(parameters: Mapping[str, str]) -> str:
 
 
 def operation_digest(attributes: Mapping[str, str], interval_ms: int) -> str:
-    """Return `op-digest`: of all parameters that an operation was given."""
+    """Return `op-digest`, the digest of all parameters of an operation."""
     return digest_parameters(filter_parameters(attributes, interval_ms))
 
 
 def restart_digest(attributes: Mapping[str, str], interval_ms: int, names: Collection[str] | None) -> str:
-    """Return `op-restart-digest`: only of the parameters that need a restart when they change.
+    """Return `op-restart-digest`, the digest of the parameters whose change requires a restart.
 
-    `names` are those of `op-force-restart`; None stands for all.
+    `names` comes from `op-force-restart`. None selects all parameters.
     """
     parameters = filter_parameters(attributes, interval_ms)
     if names is not None:
@@ -96,7 +95,7 @@ def secure_digest(
     feature_set: str = FEATURE_SET,
     fence_device: bool = False,
 ) -> str:
-    """Return `op-secure-digest`: of the parameters that are not secret."""
+    """Return `op-secure-digest`, the digest of the parameters that are not secret."""
     parameters = filter_parameters(attributes, interval_ms)
     old_rules = compare_versions(feature_set, SECURE_DIGEST_SINCE) < 0
     kept = {

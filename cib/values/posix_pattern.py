@@ -1,11 +1,10 @@
-"""POSIX extended regular expressions, as patterns for resources and nodes are written in the CIB.
+"""A linear-time matcher for the POSIX extended regular expressions that select resources and nodes in the CIB.
 
-The answers are those of glibc's regexec(3). The time grows with the length of the text and no faster, whatever the
-expression: all ways through it are followed at once, never one after the other. Where each character leads from the
-ways that are open is remembered, so that thousands of names cost one look-up a character.
+The results match glibc's regexec(3). The matcher simulates an NFA without backtracking and caches the resulting DFA
+states, so matching many names costs one lookup per character.
 
-The C library is not asked: its regcomp takes a second and 400 MB for 200 characters of anchors in alternatives, and
-twice that for a few more. A pattern is compiled by the policy engine and by whoever fences.
+glibc is not used because the scheduler and the fencer compile these patterns. Its regcomp needs a second and 400 MB for
+200 characters of anchors in alternatives, and twice that for a few more.
 """
 
 from __future__ import annotations
@@ -18,20 +17,20 @@ from cib.values.posix_points import Point, Points, holds
 from cib.values.posix_syntax import Reader, is_word
 
 _REMEMBERED_MAX = 200_000
-"""Points in remembered sets of ways; beyond that all is forgotten, and found again as it is needed."""
+"""The limit on NFA states held in the DFA cache. When it is exceeded, the cache is cleared."""
 
 
 class _Ways(msgspec.Struct):
-    """The points that are open after some text, and where each next character leads."""
+    """A DFA state: the NFA states that are active after some input, and the cached transitions."""
 
     points: frozenset[int]
     before: str
     following: dict[str, _Ways | None] = {}
-    """By the next character, empty at the end of the text; None: the expression was found."""
+    """The next state for each character (empty at the end of the input). None means that the pattern matched."""
 
 
 class PosixPattern:
-    """One expression. Raises PatternError for a text that is none."""
+    """A compiled POSIX extended regular expression. The constructor raises `PatternError` for invalid syntax."""
 
     def __init__(self, text: str) -> None:
         reader = Reader(text)
@@ -40,10 +39,10 @@ class PosixPattern:
         self._begin = _Ways(frozenset(), "")
         self._known: dict[tuple[frozenset[int], str], _Ways] = {}
         self.remembered = 0
-        """How many points are remembered in sets, the same ones in different sets included."""
+        """The total number of NFA states in all cached DFA states."""
 
     def is_in(self, text: str) -> bool:
-        """Whether any part of a text is what the expression describes."""
+        """Return whether the pattern matches anywhere in `text`."""
         ways: _Ways | None = self._begin
         for character in (*text, ""):
             assert ways is not None
@@ -53,7 +52,7 @@ class PosixPattern:
         return False
 
     def _follow(self, ways: _Ways, character: str) -> _Ways | None:
-        # A search may begin anywhere, so the first point is always open.
+        # A match can start anywhere, so the start state is always active.
         starts = [self._points.first, *(self._points.all[number] for number in ways.points)]
         reached = _reach(starts, ways.before, character)
         found = None
@@ -74,11 +73,10 @@ class PosixPattern:
             known = self._known[points, before] = _Ways(points, before)
         return known
 
-    # which part is what
+    # Capture groups
 
     def find(self, text: str) -> tuple[str, ...] | None:
-        """The first of the longest parts that the expression describes, and what each of its groups is (empty: took no
-        part); None where there is none."""
+        """Return the leftmost longest match followed by its groups, or None. Unmatched groups are empty."""
         if not self.is_in(text):
             return None
         start, end = self._span(text)
@@ -86,7 +84,7 @@ class PosixPattern:
         return (text[start:end], *(text[slice(*spans.get(group, (0, 0)))] for group in range(1, self._groups + 1)))
 
     def _span(self, text: str) -> tuple[int, int]:
-        """Where the leftmost match begins, and where the longest from there ends; there has to be one."""
+        """Return the start and end of the leftmost longest match, which must exist."""
         open_since: dict[Point, int] = {}
         start, end = len(text) + 1, 0
         for at in range(len(text) + 1):
@@ -95,7 +93,7 @@ class PosixPattern:
                 open_since.setdefault(self._points.first, at)
             following: dict[Point, int] = {}
             reached: dict[Point, None] = {}
-            # The earliest first: who reached a point first owns it.
+            # Process earlier starts first, so that each state belongs to the leftmost match that reaches it.
             for since in sorted(set(open_since.values())):
                 if since > start:
                     break
@@ -109,13 +107,13 @@ class PosixPattern:
         return start, end
 
     def _spans_of_groups(self, text: str, start: int, end: int) -> dict[int, tuple[int, int]]:
-        """What each group that took part is in the match from `start` to `end`."""
+        """Return the span of each participating group in the match from `start` to `end`."""
         return _groups_on(self._way(text, start, end))
 
     def _way(self, text: str, start: int, end: int) -> list[tuple[Point, int]]:
-        """The preferred way through the expression that ends at `end`: its points, and where each was passed.
+        """Return the preferred NFA path for the match that ends at `end`, as (state, offset) pairs.
 
-        A point that was left without success at some place is never tried there again, which keeps the time linear.
+        No state is tried twice at the same offset, which keeps the time linear.
         """
         came_from: dict[tuple[Point, int, bool], tuple[Point, int, bool] | None] = {}
         first = (self._points.first, start, False)
@@ -124,7 +122,7 @@ class PosixPattern:
             here, origin = waiting.pop()
             point, at, _ = here
             if here in came_from and point.is_loop:
-                here = (point, at, True)  # nothing was read on the way round: go on behind the loop
+                here = (point, at, True)  # The iteration consumed nothing, so leave the loop.
             if here in came_from:
                 continue
             came_from[here] = origin
@@ -152,7 +150,7 @@ def _back(
 
 
 def _groups_on(way: list[tuple[Point, int]]) -> dict[int, tuple[int, int]]:
-    """What the groups are on a way: the last time counts, unless it was empty in a group that need not be there."""
+    """Return the group spans along an NFA path. The last repetition wins, unless it is empty and optional."""
     opened: dict[int, int] = {}
     spans: dict[int, tuple[int, int]] = {}
     settled: dict[int, tuple[int, int]] = {}
@@ -172,7 +170,7 @@ def _groups_on(way: list[tuple[Point, int]]) -> dict[int, tuple[int, int]]:
 
 
 def _reach(starts: list[Point], before: str, after: str, reached: dict[Point, None] | None = None) -> list[Point]:
-    """The points that can be reached between two characters, and were not in `reached`, where they are added."""
+    """Return the states reachable without consuming input that are not yet in `reached`, and add them to it."""
     seen = {} if reached is None else reached
     found = []
     waiting = list(starts)
@@ -189,5 +187,5 @@ def _reach(starts: list[Point], before: str, after: str, reached: dict[Point, No
 
 @lru_cache(maxsize=64)
 def posix_pattern(text: str) -> PosixPattern:
-    """The pattern of a text; it is kept for a while with what it has learnt. Raises PatternError."""
+    """Compile a pattern, reusing recent ones with their DFA caches. Raise `PatternError` for invalid syntax."""
     return PosixPattern(text)

@@ -1,4 +1,4 @@
-"""A POSIX expression as points with ways between them, which is what it is matched by."""
+"""Compiles a parsed POSIX regular expression to a nondeterministic finite automaton (NFA)."""
 
 from __future__ import annotations
 
@@ -22,35 +22,35 @@ from cib.values.posix_syntax import (
 
 
 class Point:
-    """Somewhere in an expression: where a character is to be read, or a fork, which reads nothing."""
+    """An NFA state, which either consumes one character or branches without consuming input."""
 
     __slots__ = ("closes", "is_loop", "number", "opens", "optional", "place", "test", "ways")
 
     def __init__(self, number: int, ways: list[Point]) -> None:
         self.number = number
         self.ways = ways
-        """What may follow, the first to be preferred."""
+        """The successor states, in order of preference."""
         self.test: Test | None = None
-        """For a character to be read: which ones will do."""
+        """The predicate for the character that this state consumes, if any."""
         self.place: int | None = None
-        """What has to hold here for the way to be open."""
+        """The anchor that must match at this state, if any."""
         self.is_loop = False
-        """Whether the first way comes back here."""
+        """Whether the first successor loops back to this state."""
         self.opens = 0
         """The group that begins here."""
         self.closes = 0
         """The group that ends here."""
         self.optional = False
-        """Whether the group that ends here may be left out."""
+        """Whether the group that ends here is optional."""
 
 
 class Points:
-    """Owns the points of one expression, numbered as they are made."""
+    """The NFA of one expression, with states numbered in order of creation."""
 
     def __init__(self, tree: Tree) -> None:
         self.all: list[Point] = []
         self.last = self._make()
-        """Reached where the expression was found."""
+        """The accepting state."""
         self.first = self._before(tree, self.last, optional=False)
 
     def _make(self, *ways: Point) -> Point:
@@ -59,7 +59,7 @@ class Points:
         return made
 
     def _before(self, tree: Tree, following: Point, *, optional: bool) -> Point:
-        """Return the first point of a part that is followed by a point."""
+        """Compile a subexpression that continues at `following`, and return its first state."""
         match tree:
             case Letter(passes=passes):
                 made = self._make(following)
@@ -72,7 +72,7 @@ class Points:
                 for part in reversed(parts):
                     made = self._before(part, made, optional=False)
             case Alternation(branches=branches):
-                # glibc goes through an empty branch last, wherever it stands.
+                # glibc tries an empty branch last, regardless of its position.
                 filled = [branch for branch in branches if not _is_empty(branch)]
                 made = self._make(*(self._before(branch, following, optional=False) for branch in filled))
                 if len(filled) < len(branches):
@@ -99,7 +99,7 @@ class Points:
         return made
 
     def _up_to(self, times: int, inner: Tree, following: Point) -> Point:
-        """Of several that need not be there glibc leaves out the first ones, which tells what a group is."""
+        """Compile up to `times` optional repetitions. The first are skipped first, so that groups match as in glibc."""
         copies = [self._before(inner, following, optional=True)]
         for _ in range(times - 1):
             copies.append(self._before(inner, copies[-1], optional=True))
@@ -114,7 +114,7 @@ def _is_empty(tree: Tree) -> bool:
 
 
 def holds(place: int, before: str, after: str) -> bool:
-    """Whether a place is between two characters; one that is empty: the text begins or ends there."""
+    """Return whether an anchor matches between two characters. An empty string denotes the start or end of the text."""
     left, right = before != "" and is_word(before), after != "" and is_word(after)
     return {
         START: not before,

@@ -1,8 +1,8 @@
-"""What a POSIX extended regular expression says: its text as a tree.
+"""Parses a POSIX extended regular expression into a syntax tree.
 
-It is read as glibc's regcomp(3) reads it with REG_EXTENDED, GNU's escapes for words included. Two things that
-regcomp takes are refused, since no matcher can bound their time: references back to a group, and bounds that multiply
-to more than `SIZE_MAX` characters.
+The syntax is that of glibc's regcomp(3) with REG_EXTENDED, including the GNU word escapes. Two features are rejected
+because their matching time cannot be bounded: backreferences, and repetitions that expand to more than `SIZE_MAX`
+characters.
 
 Source: POSIX 1003.1, chapter 9.4; regex(7); the manual of GNU's regular expressions.
 """
@@ -16,57 +16,57 @@ import msgspec
 from ipc.digits import is_number
 
 SIZE_MAX = 1000
-"""Characters and operators of an expression, its bounds written out: a{1,100} has 100 times what `a` has."""
+"""The maximum size of an expression with repetitions expanded. `a{1,100}` counts `a` 100 times."""
 _UNROLLED_MAX = 16 * SIZE_MAX
-"""The same as it is matched: `a+` is `aa*` there, so that each `+` around another one doubles it."""
+"""The maximum size after compilation. `a+` becomes `aa*`, so each nested `+` doubles the size."""
 _DEPTH_MAX = 100
 _STACKED_MAX = 32
-"""Operators that repeat a repetition, as the second one of `a??` does: each makes the tree deeper."""
+"""The maximum number of stacked repetition operators, as in `a??`. Each one deepens the tree."""
 _BOUND_MAX = 32_767
 
 START, END, WORD_START, WORD_END, AT_WORD, IN_WORD = range(6)
-"""What holds between two characters."""
+"""The kinds of anchor."""
 
 Test = Callable[[str], bool]
 
 
 class PatternError(ValueError):
-    """The text is no POSIX extended expression; the message says why."""
+    """The text is not a valid POSIX extended regular expression."""
 
 
 class Letter(msgspec.Struct):
-    """One character that passes a test."""
+    """Matches one character that satisfies a predicate."""
 
     passes: Test
 
 
 class Anchor(msgspec.Struct):
-    """A place between characters: one of the constants above."""
+    """Matches a position between characters, such as the start of the text or a word boundary."""
 
     place: int
 
 
 class Sequence(msgspec.Struct):
-    """Parts that follow each other; none: what matches the empty text."""
+    """Matches its parts in order. Without parts, it matches the empty string."""
 
     parts: tuple[Tree, ...]
 
 
 class Alternation(msgspec.Struct):
-    """Any one of several."""
+    """Matches any one of its branches."""
 
     branches: tuple[Tree, ...]
 
 
 class Capture(msgspec.Struct):
-    """What stands in parentheses, from 1."""
+    """A parenthesised capture group, numbered from 1."""
 
     number: int
     inner: Tree
 
 
 class Repeat(msgspec.Struct):
-    """A part `low` to `high` times; `high` None: without limit."""
+    """Matches `inner` from `low` to `high` times. A `high` of None means no limit."""
 
     inner: Tree
     low: int
@@ -77,7 +77,7 @@ Tree = Letter | Anchor | Sequence | Alternation | Capture | Repeat
 
 
 def is_word(character: str) -> bool:
-    """Whether a character belongs to a word."""
+    """Return whether a character is a letter, digit or underscore."""
     return character == "_" or character.isalnum()
 
 
@@ -109,7 +109,7 @@ _PLACES = {"<": WORD_START, ">": WORD_END, "b": AT_WORD, "B": IN_WORD, "`": STAR
 
 
 def size_of(tree: Tree, *, unrolled: bool = False) -> int:
-    """How large an expression is with its bounds written out; `unrolled`: with one more copy for each loop."""
+    """Return an expression's size with repetitions expanded. `unrolled` adds one copy for each unbounded loop."""
     match tree:
         case Sequence(parts=parts) | Alternation(branches=parts):
             return 1 + sum(size_of(part, unrolled=unrolled) for part in parts)
@@ -122,7 +122,7 @@ def size_of(tree: Tree, *, unrolled: bool = False) -> int:
 
 
 class Reader:
-    """Reads one expression; `groups` are the parentheses seen so far."""
+    """The parser for one regular expression. `groups` counts the capture groups seen so far."""
 
     def __init__(self, text: str) -> None:
         self._text = text
@@ -131,7 +131,7 @@ class Reader:
         self.groups = 0
 
     def read(self) -> Tree:
-        """Return the whole expression. Raises PatternError."""
+        """Parse the whole expression. Raise `PatternError` if it is invalid or too large."""
         tree = self._choice()
         if size_of(tree) > SIZE_MAX or size_of(tree, unrolled=True) > _UNROLLED_MAX:
             raise PatternError(f"its bounds make it longer than {SIZE_MAX} characters")
@@ -154,7 +154,7 @@ class Reader:
         return parts[0] if len(parts) == 1 else Sequence(tuple(parts))
 
     def _repeated(self) -> Tree:
-        """One part with what repeats it; a place can't be repeated."""
+        """Parse an atom and its repetition operators. Anchors cannot be repeated."""
         tree = self._single()
         if isinstance(tree, Anchor):
             return tree
@@ -232,7 +232,7 @@ class Reader:
             raise PatternError(f"the bound {{{inner}}} ends before it begins")
         return first, last
 
-    # what stands in brackets
+    # Bracket expressions
 
     def _bracket(self) -> Test:
         opened = self._at
@@ -261,7 +261,7 @@ class Reader:
         return lambda character: low <= character <= high
 
     def _bracket_end(self, opened: int) -> str | Test:
-        """A character, or the test of a class."""
+        """Parse one bracket item, and return its character or the predicate of its character class."""
         character = self._next()
         if not character:
             raise PatternError(f"the '[' at character {opened} is not closed")

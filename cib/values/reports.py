@@ -1,4 +1,4 @@
-"""A report: one thing that is wrong with a document, as a value; text is made from it at the edge."""
+"""The `Report` type, a structured error or warning about a CIB."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ import msgspec
 Severity = Literal["error", "warning"]
 
 REPORTS_MAX = 25
-"""More errors of one document are not looked for."""
+"""Validation stops after this many errors in one document."""
 
 
 class Report(msgspec.Struct):
-    """What is wrong, with which element, and where it stands. It is never changed."""
+    """An error or warning about a CIB element, with its position in the source. Treat it as immutable."""
 
     code: str
     """Stable dotted name: `schema.attribute.unknown`, `reference.missing`."""
@@ -25,26 +25,26 @@ class Report(msgspec.Struct):
     line: int = 0
     """Line in the file that was read; 0 when the element did not come from a file."""
     source: str = ""
-    """The file, where there is one."""
+    """The file name, if any."""
     attribute: str = ""
-    """The attribute that is wrong, where it is one that stands there."""
+    """The name of the invalid attribute, if the element has it."""
     column: int = 0
     """Column in that line, from 1; 0 when it is not known (`cib.tree.places` finds it)."""
     resources: tuple[str, ...] = ()
-    """The resources in a loop of constraints."""
+    """The resources in a constraint loop, or the primitive that cannot be promoted."""
     value: str = ""
     """The value from the document that `text` quotes. ACL filtering depends on it."""
 
     def at(self, line: int, column: int = 0) -> Report:
-        """Return this report about another place in the same file."""
+        """Return a copy of the report with a different line and column."""
         return msgspec.structs.replace(self, line=line, column=column)
 
     def of_file(self, source: str) -> Report:
-        """Return this report about something in a file."""
+        """Return a copy of the report with the file name set."""
         return msgspec.structs.replace(self, source=source)
 
     def sentence(self) -> str:
-        """The report as one line: place, element, what is wrong."""
+        """Format the report as one line with the position, the element and the problem."""
         numbers = [str(number) for number in (self.line, self.column) if number]
         if self.source:
             place = f"{':'.join([self.source, *numbers])}: "

@@ -1,7 +1,7 @@
-"""Rules: conditions that switch options, preferences and name/value sets on and off.
+"""Evaluates CIB rules, the conditions that enable location preferences and nvpair sets.
 
-The types here are what a `rule` element means (cib.rule_parse reads them); `passes` evaluates one
-against a context. One evaluator serves the policy engine, the controller and the tools.
+`cib.tree.rules` parses `rule` elements into these types, and `passes` evaluates them in a context. The scheduler, the
+controller and the tools share this evaluator.
 
 Source: Pacemaker Explained, "Rules".
 """
@@ -30,7 +30,7 @@ class NodeCondition(msgspec.Struct):
 
 
 class DateCondition(msgspec.Struct):
-    """`date_expression`; start and end are in seconds since the epoch, or a time without a date: that of each day."""
+    """A `date_expression`. `start` and `end` are Unix times, or strings for a time that recurs daily."""
 
     operation: str
     start: int | str | None = None
@@ -41,7 +41,7 @@ class DateCondition(msgspec.Struct):
 
 
 class ResourceCondition(msgspec.Struct):
-    """`rsc_expression`: the agent's standard, provider and type, each where given."""
+    """An `rsc_expression`, which matches the agent's class, provider and type. None matches any."""
 
     standard: str | None = None
     provider: str | None = None
@@ -49,14 +49,14 @@ class ResourceCondition(msgspec.Struct):
 
 
 class OperationCondition(msgspec.Struct):
-    """`op_expression`: the operation's name and, where given, its interval."""
+    """An `op_expression`, which matches an operation's name and, optionally, its interval."""
 
     name: str | None
     interval_ms: int | None = None
 
 
 class Rule(msgspec.Struct):
-    """A rule: conditions joined by "and" or "or", and what a location gives where it passes."""
+    """Conditions joined by `and` or `or`, with the score and role to apply in a location constraint."""
 
     id: str
     conjunction: str = "and"
@@ -68,7 +68,7 @@ class Rule(msgspec.Struct):
 
 
 BEFORE, DURING, AFTER, MALFORMED = "before", "during", "after", "malformed"
-"""How the present lies to a date condition; in a malformed one nobody can tell, and it does not pass."""
+"""The position of the current time relative to a date condition. A malformed condition never matches."""
 
 Condition = NodeCondition | DateCondition | ResourceCondition | OperationCondition | Rule
 
@@ -76,7 +76,7 @@ _NO_VALUES: Mapping[str, str] = {}
 
 
 class RuleContext(msgspec.Struct):
-    """What a rule may look at. `recheck_at` collects the earliest instant at which a result may change."""
+    """The inputs for evaluating rules. `recheck_at` collects the earliest time at which a result can change."""
 
     now: int
     node_attributes: Mapping[str, str] | None = None
@@ -92,13 +92,13 @@ class RuleContext(msgspec.Struct):
     recheck_at: int | None = None
 
     def note_recheck(self, instant: int) -> None:
-        """Remember that something changes at `instant`, when it is in the future."""
+        """Record that a rule's result changes at `instant`, if that is in the future."""
         if instant > self.now and (self.recheck_at is None or instant < self.recheck_at):
             self.recheck_at = instant
 
 
 def passes(rule: Rule, context: RuleContext) -> bool:
-    """Say whether the rule holds. A rule without conditions holds; a malformed one does not."""
+    """Evaluate a rule. A rule without conditions is true, and a malformed one is false."""
     if not rule.valid:
         return False
     if not rule.conditions:
@@ -109,7 +109,7 @@ def passes(rule: Rule, context: RuleContext) -> bool:
 
 
 def uses_node_attributes(rule: Rule) -> bool:
-    """Say whether the result may differ from node to node."""
+    """Return whether a rule tests node attributes, so that its result can differ between nodes."""
     for condition in rule.conditions:
         if isinstance(condition, NodeCondition):
             return True
@@ -183,7 +183,7 @@ def _node_condition_passes(condition: NodeCondition, context: RuleContext) -> bo
 
 
 def _compare(left: str | None, right: str | None, kind: str) -> int:
-    """Compare two values of a kind; what is missing is less than what is there."""
+    """Compare two values as the given type. A missing value sorts before any other."""
     if left is None or right is None:
         return (left is not None) - (right is not None)
     if kind == "version":
@@ -201,12 +201,12 @@ def _compare(left: str | None, right: str | None, kind: str) -> int:
 
 
 def _fits(number: int) -> bool:
-    """Say whether a number has 64 bits at most; greater ones are compared as text."""
+    """Return whether a number fits in 64 bits. Larger numbers are compared as strings."""
     return -(2**63) <= number < 2**63
 
 
 def _leading_version(text: str) -> str:
-    """Return the digits and dots that a text begins with: 1.10 of 1.10-rc2."""
+    """Return the leading digits and dots of a string, such as 1.10 for 1.10-rc2."""
     stripped = text.lstrip()
     end = 0
     while end < len(stripped) and (stripped[end] == "." or "0" <= stripped[end] <= "9"):
@@ -215,7 +215,7 @@ def _leading_version(text: str) -> str:
 
 
 def compare_with_date(condition: DateCondition, context: RuleContext) -> str:
-    """Say how the present lies to what the condition asks for: `BEFORE`, `DURING`, `AFTER`, or `MALFORMED`."""
+    """Return whether the current time is `BEFORE`, `DURING` or `AFTER` a date condition, or `MALFORMED`."""
     if not condition.valid:
         return MALFORMED
     now = context.now
@@ -224,7 +224,7 @@ def compare_with_date(condition: DateCondition, context: RuleContext) -> str:
         return DURING if order == 0 else BEFORE if order < 0 else AFTER
     start, end = _bounds(condition, context)
     if condition.operation == "gt" and start is not None:
-        # What is later than a second begins with the next one.
+        # `gt` is exclusive, so the range starts one second later.
         start += 1
     if condition.operation == "lt" and end is not None:
         end -= 1
@@ -239,7 +239,7 @@ def compare_with_date(condition: DateCondition, context: RuleContext) -> str:
 
 
 def _bounds(condition: DateCondition, context: RuleContext) -> tuple[int | None, int | None]:
-    """Return the first and the last instant that a condition names."""
+    """Return the start and end of a date condition as Unix times."""
     start, end, zone = condition.start, condition.end, context.zone
     if isinstance(start, str):
         start, zone = parse_moment(start, context.zone, context.now)

@@ -1,8 +1,7 @@
-"""Scalar values as they are written in a CIB: scores, booleans, durations, versions and node names.
+"""Parses and formats scalar CIB values: scores, booleans, durations, versions and node names.
 
-Each `parse_*` function is strict and raises `ValueFormatError`; each `*_or` function takes what is
-absent or malformed as a default, because that is what the cluster does with values that are already
-in the document.
+The `parse_*` functions raise `ValueFormatError` for invalid input. The `*_or` functions return a default instead, which
+is how the cluster treats invalid values that are already in the CIB.
 
 Source: Pacemaker Explained, "Scores", "Boolean values", "Durations and intervals".
 """
@@ -33,7 +32,7 @@ _LARGEST_INTEGER = 2_147_483_647
 
 
 class ValueFormatError(ValueError):
-    """A value that is not of the kind that its place requires."""
+    """A value does not have the expected format."""
 
     def __init__(self, value: str, expected: str) -> None:
         super().__init__(f"'{value}' is not {expected}")
@@ -42,10 +41,9 @@ class ValueFormatError(ValueError):
 
 
 def parse_score(text: str) -> int:
-    """Return the score that `text` spells, clipped to the infinities.
+    """Parse a score and clamp it to the range from -INFINITY to INFINITY.
 
-    Leading digits count and what follows them does not ("10x" is 10). Raises `ValueFormatError` where
-    there are no leading digits.
+    Text after the leading digits is ignored, so "10x" is 10. Raise `ValueFormatError` if there are no leading digits.
     """
     if text == "-INFINITY":
         return MINUS_INFINITY
@@ -96,7 +94,7 @@ def add_scores(left: int, right: int) -> int:
 
 
 def parse_boolean(text: str) -> bool:
-    """Return the truth value that `text` spells in any case; raises `ValueFormatError`."""
+    """Parse a boolean, ignoring case. Raise `ValueFormatError` if it is invalid."""
     lowered = text.lower()
     if lowered in _TRUE:
         return True
@@ -106,17 +104,17 @@ def parse_boolean(text: str) -> bool:
 
 
 def is_true(text: str | None) -> bool:
-    """Say whether `text` spells true; what is absent or malformed does not."""
+    """Return whether `text` is a valid spelling of true."""
     return text is not None and text.lower() in _TRUE
 
 
 def is_false(text: str | None) -> bool:
-    """Say whether `text` spells false; what is absent or malformed does not."""
+    """Return whether `text` is a valid spelling of false."""
     return text is not None and text.lower() in _FALSE
 
 
 def boolean_or(text: str | None, default: bool) -> bool:
-    """Return the truth value, or `default` where it is absent or malformed."""
+    """Parse a boolean, or return `default` if the text is missing or invalid."""
     if text is None:
         return default
     try:
@@ -136,10 +134,9 @@ def leading_integer(text: str | None) -> int | None:
 
 
 def whole_number(text: str) -> int:
-    """Return the number that digits say, perhaps with blanks and a sign before them.
+    """Parse an integer of any length, with optional leading whitespace and sign.
 
-    Python refuses to read more than 4,300 digits. A number with so many is beyond every bound, and stays so when only
-    the first ones are read.
+    Python rejects more than 4,300 digits. Very long numbers are truncated, which still leaves them beyond every limit.
     """
     if len(text) <= _DIGITS_MAX:
         return int(text)
@@ -149,9 +146,9 @@ def whole_number(text: str) -> int:
 
 
 def _integer_end(text: str) -> int:
-    """Return where the whole number at the start of `text` ends, with blanks and a sign before it; 0: there is none.
+    """Return the offset after the integer at the start of `text`, or 0 if there is none.
 
-    By hand, as all of this module: regular expressions cost a tool more at its start than reading a small cluster.
+    This module avoids regular expressions, because compiling them takes a tool longer than reading a small CIB.
     """
     start = 0
     while start < len(text) and text[start].isspace():
@@ -163,7 +160,7 @@ def _integer_end(text: str) -> int:
 
 
 def _digits_end(text: str, start: int) -> int:
-    """Return where the digits that begin at `start` end."""
+    """Return the offset after the run of digits that begins at `start`."""
     end = start
     while end < len(text) and text[end].isdecimal():
         end += 1
@@ -186,7 +183,7 @@ def leading_number(text: str) -> float | None:
 
 
 def bounded_integer(text: str | None, minimum: int) -> int:
-    """Return the leading integer, at least `minimum` (also for what is absent or malformed)."""
+    """Return the leading integer of `text`, or `minimum` if it is smaller, missing or invalid."""
     value = leading_integer(text)
     if value is None or value < minimum:
         return minimum
@@ -224,7 +221,7 @@ def parse_interval_ms(text: str) -> int:
 
 
 def _iso_duration_ms(text: str) -> int:
-    """Return a duration such as P1DT2H; times of day are also taken before the T, as in P30S."""
+    """Parse an ISO 8601 duration such as P1DT2H. Hours and seconds are also accepted without `T`, as in P30S."""
     date_part, _, time_part = text[1:].partition("T")
     total = found = 0
     for part, units in ((date_part, _ISO_DATE_MS), (time_part, _ISO_TIME_MS)):
@@ -259,7 +256,7 @@ def milliseconds_to_seconds(milliseconds: int) -> int:
 
 
 def is_name(text: str) -> bool:
-    """Say whether `text` can be an id or the name of an attribute: letters, digits, '.', '-', '_', no digit first."""
+    """Return whether `text` is a valid id: a letter or '_', followed by letters, digits, '.', '-' or '_'."""
     first, rest = text[:1], text.replace("_", "").replace("-", "").replace(".", "")
     return (first == "_" or (first.isalnum() and not first.isdecimal())) and (rest.isalnum() or not rest)
 

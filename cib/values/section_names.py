@@ -1,4 +1,4 @@
-"""The sections of a CIB. Loads nothing: tools need the names before they have asked anybody."""
+"""The names of the CIB's sections. Tools need them at startup, so this module imports nothing."""
 
 from __future__ import annotations
 

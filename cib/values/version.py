@@ -32,7 +32,7 @@ class CibVersion(NamedTuple):
 
     @classmethod
     def of(cls, attributes: Mapping[str, str]) -> CibVersion:
-        """Read the triple from the attributes of a `cib` element; what is missing or no number counts 0."""
+        """Read the version from the attributes of a `cib` element. Missing or non-numeric components are 0."""
         return cls(*(_number(attributes.get(name)) for name in VERSION_ATTRIBUTES))
 
     @property

@@ -1,8 +1,8 @@
-"""Somebody's text within an XPath expression, where it has to stay text."""
+"""Quotes untrusted text for safe use in an XPath expression."""
 
 
 def literal(value: str) -> str:
-    """A text as XPath has it, which knows no way to write a quote inside quotes of its kind."""
+    """Return `value` as an XPath string literal. XPath has no escapes, so mixed quotes require `concat()`."""
     if "'" not in value:
         return f"'{value}'"
     if '"' not in value:
