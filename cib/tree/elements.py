@@ -190,7 +190,7 @@ class Tree:
     def remove(self, node: Element) -> None:
         """Remove a node and its descendants from the tree."""
         parent = node.getparent()
-        assert parent is not None, "the root is replaced, not removed"
+        assert parent is not None, "the root element cannot be removed"
         path = self.path(node)
         comment = is_comment(node)
         entry = Removed(

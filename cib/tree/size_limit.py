@@ -38,9 +38,10 @@ class SizeLimit:
             self._measured, self._measured_at, self._came = size_of(root), now, 0
         if size and self._is_reached(size) and self._measured is not None:
             raise InvalidRequestError(
-                f"the CIB has {self._measured // MIB} MiB with its status; the cluster itself needs the room above "
-                f"{self._max // MIB} ({DOCUMENT_VARIABLE} in the daemons' environment changes that): delete attributes "
-                "or histories that nobody needs"
+                f"the CIB is full: it has {self._measured // MIB} MiB including its status, and the "
+                f"space above {self._max // MIB} MiB is reserved for the cluster. Delete unused "
+                f"attributes or operation histories, or raise {DOCUMENT_VARIABLE} in the daemons' "
+                "environment on all nodes"
             )
         self._came += size
 

@@ -37,7 +37,7 @@ def parse(data: bytes, source: str = "the input", max_bytes: int = MAX_BYTES) ->
     Raises `ParseError` with line and column.
     """
     if len(data) > max_bytes:
-        raise ParseError(source, 0, 0, f"{len(data)} bytes are more than the limit of {max_bytes}")
+        raise ParseError(source, 0, 0, f"the size of {len(data)} bytes exceeds the limit of {max_bytes}")
     try:
         root = etree.fromstring(data, _SMALL_PARSER if len(data) <= _SMALL_BYTES else _parser())
     except etree.XMLSyntaxError as error:
@@ -82,7 +82,7 @@ def parse_cib(data: bytes, source: str = "the input", max_bytes: int = MAX_BYTES
     """Parse a CIB and return its root. Raise `ParseError` if the XML is malformed or the root is not `cib`."""
     root = parse(data, source, max_bytes)
     if root.tag != "cib":
-        raise ParseError(source, root.sourceline or 0, 1, f"the outermost element is <{name_of(root)}>, expected <cib>")
+        raise ParseError(source, root.sourceline or 0, 1, f"the root element is <{name_of(root)}>, expected <cib>")
     return root
 
 
@@ -377,7 +377,7 @@ def finder(expression: str) -> Callable[[Element], list[Element]]:
 
     def find(element: Element) -> list[Element]:
         found = compiled(element)
-        assert isinstance(found, list), "it selects elements"
+        assert isinstance(found, list), "the expression must select elements"
         return cast("list[Element]", found)
 
     return find
@@ -424,4 +424,4 @@ class RelaxNg:
         """Return the line and message of libxml2's first error in the last validation."""
         for entry in self._validator.error_log:
             return entry.line, entry.message
-        return 0, "the document does not conform to the grammar"
+        return 0, "the document does not conform to the schema"

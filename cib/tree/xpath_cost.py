@@ -69,8 +69,11 @@ class CostlyExpression(CibError):
     def __init__(self, expression: str) -> None:
         shown = expression if len(expression) <= _SHOWN else f"{expression[:_SHOWN]}…"
         super().__init__(
-            f"the XPath {shown} could take too long: what it looks at grows faster than the CIB",
-            ("say more directly what is meant, or let a query with --node-path tell what it is first",),
+            f"the XPath {shown} could take too long: its cost grows faster than the size of the CIB",
+            (
+                "use a more specific XPath, or first find the exact path with: cibadmin --query --node-path "
+                "--xpath XPATH",
+            ),
         )
 
 
@@ -101,12 +104,12 @@ class CostGuard:
 def work(expression: str, elements: float, answered: bool = False) -> float:
     """Return the worst-case cost of an XPath in a document with this many elements, or raise `NotEstimated`."""
     if len(expression) > EXPRESSION_MAX:
-        raise NotEstimated(f"an expression of {len(expression)} characters")
+        raise NotEstimated(f"the expression is too long ({len(expression)} characters)")
     reader = _Reader(expression, elements)
     try:
         found = reader.expression(1.0, 1.0)
     except RecursionError:
-        raise NotEstimated("too many parts inside each other") from None
+        raise NotEstimated("the expression is nested too deeply") from None
     reader.expect(END)
     copied = found is not None and answered and found.nested
     return reader.work + (elements * DEPTH * _COPIED if copied else 0)
@@ -142,7 +145,7 @@ class _Reader:
     def expect(self, word: str) -> None:
         """Consume the given token. Raise `NotEstimated` if the next token differs."""
         if self._next() != word or self._kind() == "literal":
-            raise NotEstimated(f"'{self._next()}' where '{word}' is expected")
+            raise NotEstimated(f"expected '{word}', found '{self._next()}'")
         self._at += 1
 
     # --- expressions
@@ -173,7 +176,7 @@ class _Reader:
         while self._skip("|"):
             other = self._path(times, repeated)
             if found is None or other is None:
-                raise NotEstimated("'|' with something that finds no elements")
+                raise NotEstimated("the operands of '|' must be node sets")
             size = found.size + other.size
             self.work += (found.total + other.total) * size * _COMPARED
             repeated_in_both, nested = found.repeated + other.repeated, found.nested or other.nested
@@ -202,11 +205,11 @@ class _Reader:
         value = self._value(times, repeated)
         while self._next() == "[" and self._kind() == "sign":
             if value is None:
-                raise NotEstimated("a condition for something that finds no elements")
+                raise NotEstimated("a predicate requires a node set")
             self._condition(value.total, value.repeated)
         if separator := self._skip("/", "//"):
             if value is None:
-                raise NotEstimated("a path from something that finds no elements")
+                raise NotEstimated("a path must start from a node set")
             return self._steps(self._everything_in(value) if separator == "//" else value)
         return value
 
@@ -231,7 +234,7 @@ class _Reader:
         if axis == "child" and self._skip("::"):
             axis, name = name, self._take()
         if not name:
-            raise NotEstimated(f"'{self._next()}' where a step is expected")
+            raise NotEstimated(f"expected a location step, found '{self._next()}'")
         if self._skip("("):
             if self._kind() == "literal":
                 self._take()
@@ -285,7 +288,7 @@ class _Reader:
                 looked_at, again = total * n, total
                 result = _Found(times, min(looked_at, times * n), min(times, total), n)
             case _:
-                raise NotEstimated(f"the axis '{axis}'")
+                raise NotEstimated(f"unknown axis '{axis}'")
         self.work += looked_at
         if several and axis not in ("child", "attribute", "self"):
             self.work += looked_at * result.size * _COMPARED

@@ -37,7 +37,9 @@ def present_form(root: Element) -> PresentForm:
     result = upgrade(root, until=LAST_OF_3)
     if result.version != LAST_OF_3:
         claim = root.get("validate-with", "")
-        raise SchemaError(f"this configuration of {claim} can't be used: it can't be upgraded", result.failures)
+        raise SchemaError(
+            f"the configuration cannot be used because it cannot be upgraded from the schema {claim}", result.failures
+        )
     return PresentForm(result.root, result.changes)
 
 

@@ -46,7 +46,10 @@ def _permissions(role: Element, lost: list[Report]) -> None:
         if (reference := old.get("ref")) is not None:
             new.set("reference", reference)
             if attribute is not None:
-                text = f"its restriction to the attribute '{attribute}' is lost: it holds for all of '{reference}'"
+                text = (
+                    f"the restriction to the attribute '{attribute}' is lost, so the permission now applies "
+                    f"to all of '{reference}'"
+                )
                 lost.append(Report("upgrade.dropped", "warning", text, "acl_permission", old.get("id", "")))
         elif (tag := old.get("tag")) is not None:
             new.set("object-type", tag)

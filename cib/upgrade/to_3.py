@@ -34,7 +34,7 @@ _ONCE_PER_RESOURCE = ("start", "promote")
 def upgrade_to_3(root: Element) -> list[Report]:
     """Upgrade a document to schema 3.0 in place, and return reports about dropped or changed settings."""
     configuration = root.find("configuration")
-    assert configuration is not None, "a valid document has one"
+    assert configuration is not None, "a valid document has a configuration section"
     _write_out(configuration)
     told = UpgradeReports()
     step = _Step(configuration, told)
@@ -133,18 +133,25 @@ class _Step:
         if name not in TO_DEFAULTS:
             if value != "-INFINITY":
                 self._told.lost(
-                    pair, f"option {name}={value} is dropped: only -INFINITY has an equal, migration-threshold=1"
+                    pair, f"option {name}={value} is dropped: only -INFINITY has an equivalent, migration-threshold=1"
                 )
                 return
             pair.set("value", "1")
         if holder.find("rule") is not None:
-            self._told.lost(pair, f"option {name}={value} is dropped: its set has a rule; write it into {section}")
+            self._told.lost(
+                pair,
+                f"option {name}={value} is dropped because its set has a rule. Set {new_name} in {section} instead",
+            )
             return
         defaults = self._configuration.find(section)
         holders = _without_rule(defaults.iterchildren("meta_attributes")) if defaults is not None else []
         if defaults is not None and (not holders or new_name in _names(holders[:1])):
-            why = f"has {new_name} already" if holders else "has no set without a rule"
-            self._told.lost(pair, f"option {name}={value} is dropped: {section} {why}; write it there")
+            why = f"already sets {new_name}" if holders else "has no set without a rule"
+            self._told.lost(
+                pair,
+                f"option {name}={value} is dropped because {section} {why}. To keep the value, run 'crm "
+                f"configure {section} {new_name}={pair.get('value')}'",
+            )
             return
         pair.set("name", new_name)
         self._defaults[section].append(pair)
@@ -170,9 +177,7 @@ class _Step:
                     continue
                 if renamed == ("", ""):
                     holder.remove(pair)
-                    self._told.lost(
-                        pair, f"parameter {name}={value} is dropped: fencing devices do not have it any more"
-                    )
+                    self._told.lost(pair, f"parameter {name}={value} is dropped: fence devices no longer support it")
                 else:
                     pair.set("name", renamed[0])
                     if pair.get("value") is not None:
@@ -190,7 +195,7 @@ class _Step:
                     continue
                 if name in ISOLATION:
                     self._told.lost(
-                        pair, f"{name} does not exist any more; the resource is stopped, use a bundle instead"
+                        pair, f"{name} is no longer supported, so the resource is stopped. Use a bundle instead"
                     )
                 # In a set without a rule, a converted pair is kept only if it is the first.
                 if renamed == ("", "") or (holder.find("rule") is None and not first):
@@ -222,7 +227,7 @@ class _Step:
         if value is None:
             return
         if operation.get("name") not in _ONCE_PER_RESOURCE:
-            self._told.lost(operation, f"requires={value} is dropped: only start and promote require something")
+            self._told.lost(operation, f"requires={value} is dropped: it applies only to start and promote operations")
             return
         holder = new_element("meta_attributes", id=f"{_NEW}{resource.get('id', '')}-meta")
         identity = f"{_NEW}{operation.get('id', '')}-meta-requires"
@@ -236,7 +241,7 @@ class _Step:
                 continue
             holder.remove(pair)
             if operation.get("name") not in _ONCE_PER_RESOURCE:
-                self._told.lost(pair, f"requires={value} is dropped: only start and promote require something")
+                self._told.lost(pair, f"requires={value} is dropped: it applies only to start and promote operations")
             else:
                 moved = _like(holder, f"{_NEW}{holder.get('id', '')}")
                 moved.append(pair)

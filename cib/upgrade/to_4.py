@@ -20,7 +20,7 @@ PREFIX = "pcmk__3_10_upgrade-"
 _SETS = frozenset({"cluster_property_set", "instance_attributes", "meta_attributes", "utilization"})
 _FIRST_SET = "cib-bootstrap-options"
 _GONE_META = {
-    "resource": {"restart-type": "use the kind of an order (rsc_order) instead"},
+    "resource": {"restart-type": "use the 'kind' attribute of an order constraint instead"},
     "op": {"can_fail": "use on-fail=ignore instead", "role_after_failure": "use on-fail=stop or demote instead"},
 }
 _DEFAULT = "#default"
@@ -30,7 +30,7 @@ _LEVELS_MAX = 9
 def upgrade_to_4(root: Element) -> list[Report]:
     """Upgrade a document to schema 4.0 in place, and return warnings about dropped or changed settings."""
     configuration = root.find("configuration")
-    assert configuration is not None, "a valid document has one"
+    assert configuration is not None, "a valid document has a configuration section"
     told = UpgradeReports()
     before = copy.deepcopy(configuration)
     _write_out_named_pairs(configuration)
@@ -42,7 +42,7 @@ def upgrade_to_4(root: Element) -> list[Report]:
     _drop_high_levels(configuration, told)
     for date in configuration.iter("date_spec"):
         if date.attrib.pop("moon", None) is not None:
-            told.lost(date, "attribute 'moon' is dropped: phases of the moon are not told any more")
+            told.lost(date, "attribute 'moon' is dropped: rules no longer support moon phases")
     spell_out_locations(configuration, PREFIX, told)
     remove_unsupported(configuration, told)
     _restore_referenced(configuration, before)
@@ -116,7 +116,7 @@ def _change_cluster_option(holder: Element, pair: Element, told: UpgradeReports)
     if name in CLUSTER_NAMES_OF_3:
         pair.set("name", CLUSTER_NAMES_OF_3[name])
     elif name == "remove-after-stop":
-        told.lost(pair, f"option {name}={value} is dropped: stopped resources stay known to their nodes")
+        told.lost(pair, f"option {name}={value} is dropped: the history of stopped resources is now always kept")
         holder.remove(pair)
     elif name == "stonith-action" and value == "poweroff":
         pair.set("value", "off")
@@ -155,7 +155,7 @@ def _change_nodes(configuration: Element) -> None:
         node.set("type", "member")
         uname = node.get("uname", "")
         ban = {"id": f"{PREFIX}ping-node-ban-{uname}", "rsc-pattern": ".*", "node": uname, "score": "-INFINITY"}
-        assert constraints is not None, "a valid document has them"
+        assert constraints is not None, "a valid document has a constraints section"
         constraints.append(new_element("rsc_location", **ban, **{"resource-discovery": "never"}))
 
 
@@ -176,7 +176,7 @@ def _drop_high_levels(configuration: Element, told: UpgradeReports) -> None:
     for level in configuration.findall("fencing-topology/fencing-level"):
         index = level.get("index", "0")
         if int(index) > _LEVELS_MAX:
-            told.lost(level, f"it is dropped: its index is {index}, and levels are tried up to {_LEVELS_MAX} only")
+            told.lost(level, f"the fencing level is dropped: its index {index} exceeds the maximum of {_LEVELS_MAX}")
             remove_element(level)
 
 
@@ -208,7 +208,8 @@ def _repair_permissions(configuration: Element, told: UpgradeReports) -> None:
     with_path = [permission for permission in permissions if permission.get("xpath") is not None]
     if told.reports and with_path:
         told.lost(
-            with_path[0], "things have changed their names and places: check what the paths of access lists match"
+            with_path[0],
+            "the upgrade renamed or moved elements. Check that the XPath expressions in the ACLs still match",
         )
 
 
@@ -218,7 +219,7 @@ def _repair_permissions(configuration: Element, told: UpgradeReports) -> None:
 def spell_out_locations(configuration: Element, prefix: str, told: UpgradeReports) -> None:
     """Create one location constraint per rule, and convert lifetimes to rules. New ids start with `prefix`."""
     section = configuration.find("constraints")
-    assert section is not None, "a valid document has them"
+    assert section is not None, "a valid document has a constraints section"
     for constraint in list(elements(section)):
         if constraint.tag != "rsc_location":
             _drop_lifetime(constraint, told)
@@ -236,7 +237,10 @@ def spell_out_locations(configuration: Element, prefix: str, told: UpgradeReport
 
 def _drop_lifetime(constraint: Element, told: UpgradeReports) -> None:
     for lifetime in constraint.findall("lifetime"):
-        told.lost(constraint, "its lifetime is dropped, so that it always holds; only locations can depend on time")
+        told.lost(
+            constraint,
+            "the lifetime is dropped, so the constraint always applies. Only location constraints can depend on time",
+        )
         constraint.remove(lifetime)
 
 
@@ -332,19 +336,21 @@ def remove_unsupported(configuration: Element, told: UpgradeReports) -> None:
     for resource in [*configuration.iter("template"), *configuration.iter("primitive")]:
         standard = resource.get("class", "").lower()
         if standard in _GONE_CLASSES:
-            told.lost(resource, f"it is dropped: there is no class {standard} any more; use systemd or ocf")
+            told.lost(
+                resource, f"the resource is dropped: the class {standard} is no longer supported. Use systemd or ocf"
+            )
             _remove(resource, gone)
         elif resource.get("template") in gone:
-            told.lost(resource, f"it is dropped with its template '{resource.get('template')}'")
+            told.lost(resource, f"the resource is dropped with its template '{resource.get('template')}'")
             _remove(resource, gone)
     for container in list(configuration.iter("rkt")):
         bundle = container.getparent()
         assert bundle is not None
-        told.lost(bundle, "it is dropped: there are no rkt containers any more; use podman or docker")
+        told.lost(bundle, "the bundle is dropped: rkt containers are no longer supported. Use podman or docker")
         _remove(bundle, gone)
     for group in [*configuration.iter("group"), *configuration.iter("clone")]:
         if group.find("primitive") is None and group.find("group") is None:
-            told.lost(group, "it is dropped: nothing is left in it")
+            told.lost(group, f"the {name_of(group)} is dropped because it has no members left")
             _remove(group, gone)
     if gone:
         _remove_constraints(configuration, gone)

@@ -42,7 +42,7 @@ def parse_duration(text: str) -> Duration:
         setattr(duration, name, before + int(text[position:end]))
         position = end + 1
     if duration == Duration():
-        raise ValueFormatError(text, _DURATION + " that is not nothing")
+        raise ValueFormatError(text, _DURATION + " other than zero")
     return duration
 
 

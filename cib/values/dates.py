@@ -120,7 +120,7 @@ def _read_week_day(year: int, text: str, start: int) -> tuple[int, int]:
         return _week_day(year, int(text[start : end - 1]), int(text[end - 1])), end
     after = _digits_end(text, end + 1)
     if text[end : end + 1] != "-":
-        raise ValueError("a week without a day")
+        raise ValueError("a week date requires a day")
     return _week_day(year, int(text[start:end]), int(text[end + 1 : after])), after
 
 
@@ -169,7 +169,7 @@ def fixed_zone(offset_s: int) -> tzinfo:
 def day_of(year: int, month: int, day: int) -> int:
     """Return the ordinal day number of a date. Raise `ValueError` if the date does not exist."""
     if year < 1:
-        raise ValueError("years begin with 1")
+        raise ValueError("the year must be at least 1")
     if month > 12 or day > 31:  # `date` would raise OverflowError for huge values.
         raise ValueError("there is no such day")
     return _day_of(year, month, day)
@@ -189,7 +189,7 @@ def _ordinal_day(year: int, number: int) -> int:
 def _week_day(year: int, week: int, weekday: int) -> int:
     cycles, rest = divmod(year - 1, _CYCLE_YEARS)
     if cycles < 0:
-        raise ValueError("years begin with 1")
+        raise ValueError("the year must be at least 1")
     return date.fromisocalendar(rest + 1, week, weekday).toordinal() + cycles * _CYCLE_DAYS
 
 

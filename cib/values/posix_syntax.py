@@ -134,7 +134,7 @@ class Reader:
         """Parse the whole expression. Raise `PatternError` if it is invalid or too large."""
         tree = self._choice()
         if size_of(tree) > SIZE_MAX or size_of(tree, unrolled=True) > _UNROLLED_MAX:
-            raise PatternError(f"its bounds make it longer than {SIZE_MAX} characters")
+            raise PatternError(f"the pattern expands to more than {SIZE_MAX} characters")
         return tree
 
     def _next(self) -> str:
@@ -163,10 +163,10 @@ class Reader:
             low, high = self._bounds() if operator == "{" else _OPERATORS[operator]
             self._stacked += isinstance(tree, Repeat)
             if self._stacked > _STACKED_MAX:
-                raise PatternError(f"more than {_STACKED_MAX} operators repeat what is repeated already")
+                raise PatternError(f"the pattern has more than {_STACKED_MAX} stacked repetition operators")
             tree = Repeat(tree, low, high)
             if size_of(tree) > SIZE_MAX:
-                raise PatternError(f"its bounds make it longer than {SIZE_MAX} characters")
+                raise PatternError(f"the pattern expands to more than {SIZE_MAX} characters")
         return tree
 
     def _single(self) -> Tree:
@@ -192,7 +192,7 @@ class Reader:
 
     def _group(self) -> Tree:
         if self._depth >= _DEPTH_MAX:
-            raise PatternError(f"more than {_DEPTH_MAX} parentheses are inside each other")
+            raise PatternError(f"parentheses are nested more than {_DEPTH_MAX} levels deep")
         opened = self._at
         self.groups += 1
         number = self.groups
@@ -208,11 +208,11 @@ class Reader:
         character = self._next()
         self._at += 1
         if not character:
-            raise PatternError("it ends with a backslash")
+            raise PatternError("the pattern ends with a backslash")
         if character in _PLACES:
             return Anchor(_PLACES[character])
         if "1" <= character <= "9":
-            raise PatternError(f"'\\{character}' refers back to a group, which is no part of extended expressions")
+            raise PatternError(f"the backreference '\\{character}' is not supported in extended regular expressions")
         return Letter(_ESCAPES.get(character, character.__eq__))
 
     def _bounds(self) -> tuple[int, int | None]:
@@ -223,13 +223,15 @@ class Reader:
         self._at += len(inner) + 1
         low, comma, high = inner.partition(",")
         if not is_number(low or "0") or not is_number(high or "0") or not (low or comma):
-            raise PatternError(f"'{{{inner}}}' is no bound, expected one such as {{2}}, {{2,}} or {{2,5}}")
+            raise PatternError(
+                f"'{{{inner}}}' is not a valid repetition count. Use a form such as {{2}}, {{2,}} or {{2,5}}"
+            )
         first = int(low or "0")
         last = int(high) if high else None if comma else first
         if max(first, last or 0) > _BOUND_MAX:
-            raise PatternError(f"the bound {{{inner}}} is larger than {_BOUND_MAX}")
+            raise PatternError(f"the repetition count {{{inner}}} is larger than {_BOUND_MAX}")
         if last is not None and first > last:
-            raise PatternError(f"the bound {{{inner}}} ends before it begins")
+            raise PatternError(f"the minimum in {{{inner}}} is greater than the maximum")
         return first, last
 
     # Bracket expressions
@@ -242,7 +244,7 @@ class Reader:
         begin = self._at
         while self._at == begin or self._next() != "]":
             if self._next() == "-" and self._at > begin and self._text[self._at + 1 : self._at + 2] != "]":
-                raise PatternError("a '-' in brackets stands first or last, or between two characters")
+                raise PatternError("a '-' in brackets must be first, last, or between two characters")
             tests.append(self._bracket_item(opened))
         self._at += 1
         return _none_of(tests) if inverted else _one_of(tests)
@@ -255,7 +257,7 @@ class Reader:
         self._at += 1
         high = self._bracket_end(opened)
         if callable(low) or callable(high):
-            raise PatternError("a range in brackets begins and ends with a character, not with a class")
+            raise PatternError("a range in brackets cannot begin or end with a character class")
         if low > high:
             raise PatternError(f"the range {low}-{high} ends before it begins")
         return lambda character: low <= character <= high
@@ -278,7 +280,7 @@ class Reader:
                 raise PatternError(f"there is no class [:{name}:], expected one of {', '.join(_CLASSES)}")
             return _CLASSES[name]
         if len(name) != 1:
-            raise PatternError(f"[{kind}{name}{kind}] names no single character")
+            raise PatternError(f"[{kind}{name}{kind}] must contain exactly one character")
         return name if kind == "." else name.__eq__
 
 
