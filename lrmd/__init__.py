@@ -1,14 +1,13 @@
-"""The local executor: runs agents, recurring monitors, and keeps both going while crmd is down.
+"""The local executor, which runs resource agents and recurring monitors, and keeps doing so while crmd is down.
 
-What it is asked and what it answers is in `messages`; how the controller reaches it, in `client`.
+`lrmd.messages` defines its protocol, and `lrmd.client` is the client library.
 
-- the core: `executor` (the aggregate) over `events`, composed of `order_checks` (which are good), `resource` and
-  `registry` (what is known), `operation_queue` (what is done when), `running_agents` (time limits),
-  `recurring_operations`, `as_started` (with what an agent is run), `actions`, `outcome`, `assumed_state` and `results`
-  (what an end means), `one_off_runs` (fence agents, meta-data), `self_stop` (stops that nobody orders)
-- the shell: `daemon`, with `clients` and `supervisor_link` (sockets), `run_directory` and `kept_secrets` (files),
-  `agent_processes` (processes), which asks `agent_worker` for them over `agent_requests`; there a program waits at its
-  `program_start`, and agents in Python run in a `warm_process`
-- agents: `agents` asks the file of each class in `classes`; `class_codes` (what their exit codes mean),
-  `agent_environment`, `agent_path`; `systemd` runs an operation of a unit
+- The sans-I/O core is `lrmd.executor`, with the events and effects in `lrmd.events`. It uses `lrmd.order_checks` (stale
+  requests), `lrmd.registry` (resource state), `lrmd.operation_queue`, `lrmd.running_agents` (timeouts),
+  `lrmd.recurring_operations`, `lrmd.as_started` (start parameters), `lrmd.results` and `lrmd.self_stop` (stopping
+  without a DC).
+- The I/O shell is `lrmd.daemon`, with `lrmd.clients` and `lrmd.supervisor_link` for sockets and `lrmd.run_directory`
+  for files. `lrmd.agent_processes` starts agents through a separate process, `lrmd.agent_worker`.
+- `lrmd.agents` finds agents through the resource classes in `lrmd.classes`. `lrmd.systemd` controls units, and
+  `lrmd.containers` runs agents in bundles.
 """

@@ -12,7 +12,7 @@ from lrmd.daemon import EXIT_LOCKED, ExecutorDaemon, take_lock
 
 
 def main() -> int:
-    """Run the executor; the process's exit code."""
+    """Run the executor and return its exit code."""
     follow_rotation()
     give_up_realtime()
     directories = NodeDirectories.from_environment()

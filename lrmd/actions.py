@@ -1,4 +1,4 @@
-"""What the actions of agents do to a resource, and what their results say of it."""
+"""Classifies agent actions by their effect on a resource, and interprets their exit codes."""
 
 from ipc.digits import is_number
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus
@@ -6,16 +6,16 @@ from lrmd.messages import Finished, OcfExit, Operation, OperationStatus
 CHANGES_STATE = frozenset(
     {"start", "stop", "promote", "demote", "migrate_to", "migrate_from", "reload", "reload-agent"}
 )
-"""Actions after which older recurring operations say nothing any more; they are cancelled when one is accepted."""
+"""Actions that change a resource's state. Accepting one cancels the resource's recurring operations."""
 
 STARTS = frozenset({"start", "migrate_from"})
-"""Whatever comes of them, a stop has to undo what they were given."""
+"""Actions whose parameters the next stop must use, whether or not they succeeded."""
 
 RELOADS = frozenset({"reload", "reload-agent"})
-"""They take over new parameters, if they succeed."""
+"""Actions that apply new parameters to a running resource if they succeed."""
 
 BEGINS = frozenset({"start", "promote", "migrate_from"})
-"""Actions from whose first instant on the resource may be active here."""
+"""Actions that may make the resource active on this node as soon as they begin."""
 
 ACTIVE_EXITS = frozenset(
     {OcfExit.OK, OcfExit.RUNNING_PROMOTED, OcfExit.FAILED_PROMOTED, OcfExit.DEGRADED, OcfExit.DEGRADED_PROMOTED}
@@ -23,11 +23,14 @@ ACTIVE_EXITS = frozenset(
 _ABSENT_EXITS = frozenset({OcfExit.ARGS, OcfExit.UNIMPLEMENTED, OcfExit.NOT_INSTALLED, OcfExit.NOT_CONFIGURED})
 
 STONITH = "stonith"
-"""The class of fence devices, for which no process runs."""
+"""The resource class of fence devices, which have no running process."""
 
 
 def is_expected(result: Finished) -> bool:
-    """Whether a result is what the DC wanted (by the transition key, where there is one) or else plainly good."""
+    """Return whether a result matches the transition key's expected exit code, or is healthy if there is no key.
+
+    A probe that finds the resource active or stopped is always expected.
+    """
     if result.status is not OperationStatus.DONE:
         return False
     target = expected_exit(result.operation.transition_key)
@@ -39,7 +42,7 @@ def is_expected(result: Finished) -> bool:
 
 
 def expected_exit(transition_key: str) -> int | None:
-    """The third part of `action:transition:expected-rc:uuid`; None where the key has another form."""
+    """Return the expected exit code from `action:transition:expected-rc:uuid`, or None for a malformed key."""
     parts = transition_key.split(":")
     if len(parts) == 4 and is_number(parts[2]):
         return int(parts[2])
@@ -47,28 +50,31 @@ def expected_exit(transition_key: str) -> int | None:
 
 
 def is_probe(operation: Operation) -> bool:
-    """Whether it asks once if the resource runs."""
+    """Return whether an operation is a probe, which is a non-recurring monitor."""
     return operation.action == "monitor" and not operation.interval_ms
 
 
 def announces_migration(operation: Operation) -> bool:
-    """Whether it is the probe after which a resource may arrive here from another node, without any operation here."""
+    """Return whether this is the target node's probe before a live migration.
+
+    After it, the resource can arrive on this node without any local operation.
+    """
     target = operation.meta.get("CRM_meta_migrate_target")
     return is_probe(operation) and target is not None and target == operation.meta.get("CRM_meta_on_node")
 
 
 def found_stopped(operation: Operation, exit_code: int, status: OperationStatus) -> bool:
-    """Whether this was a probe, and found that the resource does not run: monitors of a running one say nothing now."""
+    """Return whether an operation was a probe that found the resource stopped."""
     return is_probe(operation) and may_be_active(exit_code, status) is False
 
 
 def says_active(exit_code: int, status: OperationStatus) -> bool:
-    """Whether the agent itself says that the resource runs."""
+    """Return whether the agent completed and reported the resource as active."""
     return status is OperationStatus.DONE and exit_code in ACTIVE_EXITS
 
 
 def may_be_active(exit_code: int, status: OperationStatus) -> bool | None:
-    """What a probe's result says: active (or broken in a way that may be active), not active, or nothing."""
+    """Interpret a probe result: True if active or failed, False if stopped, None if the agent cannot determine it."""
     if status is OperationStatus.DONE and exit_code == OcfExit.NOT_RUNNING:
         return False
     if status is OperationStatus.NOT_INSTALLED or exit_code in _ABSENT_EXITS:

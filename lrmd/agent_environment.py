@@ -15,22 +15,22 @@ from lrmd.outcome import printable
 EXIT_REASON_PREFIX = "ocf-exit-reason:"
 DEFAULT_OCF_ROOT = "/usr/lib/ocf"
 FEATURE_SET = "3.20.5"
-"""What agents are told where an order names none; that of the CIBs we write."""
+"""The feature set passed to agents if the request has none. It matches the CIB's."""
 DEFAULT_STATE_DIRECTORY = "/run/resource-agents"
 
 SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _NOT_INHERITED = ("PYTHON", "LD_")
 _UNPREFIXED = {"OCF_CHECK_LEVEL": "OCF_CHECK_LEVEL", "trace_ra": "OCF_TRACE_RA", "trace_file": "OCF_TRACE_FILE"}
-"""Parameters that also (or only) go in without OCF_RESKEY_."""
+"""Parameters that agents receive under a name without the `OCF_RESKEY_` prefix."""
 _NOT_FOR_DEVICES = frozenset({"provides", "crm_feature_set", "stonith-timeout", "action"})
-"""Attributes of a stonith resource that are the cluster's and no fence agent knows."""
+"""Attributes of a stonith resource that the cluster uses itself and does not pass to the fence agent."""
 
 
 def base_environment(environ: Mapping[str, str], directories: NodeDirectories, commands: Path) -> dict[str, str]:
-    """What every agent gets: our own environment without Python's and the loader's variables.
+    """Return the environment common to all agents: the executor's own, without Python and loader variables.
 
-    PATH begins with `commands`, which holds only our commands, so that agents find `crm_attribute` and never the
-    virtual environment's python. HA_SBIN_DIR names the same directory, because agents call the tools through it.
+    PATH starts with `commands`, which contains only Pacekeeper's commands, so that agents find `crm_attribute` but not
+    the virtual environment's python. HA_SBIN_DIR names the same directory, because agents also call tools through it.
     """
     kept = {
         name: value
@@ -51,9 +51,9 @@ def base_environment(environ: Mapping[str, str], directories: NodeDirectories, c
 
 
 def provide_state_directory(environment: Mapping[str, str]) -> None:
-    """Make the directory in which agents keep their state files; many of them take it for granted.
+    """Create the directory for agents' state files, which many agents expect to exist.
 
-    Where that is not permitted, the agents that need it say so.
+    A permission error is ignored. Agents that need the directory report it themselves.
     """
     with contextlib.suppress(PermissionError):
         directory = Path(environment.get("HA_RSCTMP") or DEFAULT_STATE_DIRECTORY)
@@ -61,7 +61,7 @@ def provide_state_directory(environment: Mapping[str, str]) -> None:
 
 
 def ocf_environment(operation: Operation, ocf_root: str = DEFAULT_OCF_ROOT) -> dict[str, str]:
-    """The variables of the OCF resource agent API, with Pacemaker's CRM_meta_* ones."""
+    """Return the OCF environment variables for an operation, including Pacemaker's CRM_meta_* variables."""
     variables = {
         "OCF_ROOT": ocf_root,
         "OCF_RA_VERSION_MAJOR": "1",
@@ -86,22 +86,22 @@ def ocf_environment(operation: Operation, ocf_root: str = DEFAULT_OCF_ROOT) -> d
 
 
 def positional_arguments(parameters: Mapping[str, str]) -> list[str]:
-    """The arguments of a version 1 script: the parameters named 1, 2, …, in that order.
+    """Return the arguments of a Heartbeat version 1 script: the parameters named 1, 2 and so on, in order.
 
-    A number that is left out takes no place, as with the executors of Heartbeat and Pacemaker 1.1.
+    Gaps in the numbering are skipped, as in Heartbeat and Pacemaker 1.1.
     """
     numbers = [name for name in parameters if is_number(name) and not name.startswith("0")]
     return [parameters[name] for name in sorted(numbers, key=lambda name: (len(name), name))]
 
 
 def device_input(action: str, parameters: Mapping[str, str]) -> bytes:
-    """What a fence agent reads from its standard input: the action and the options, one a line."""
+    """Return a fence agent's standard input: the action and the options, one per line."""
     lines = [f"action={action}", *(f"{name}={value}" for name, value in device_parameters(parameters).items())]
     return "".join(f"{line}\n" for line in lines if "\n" not in line).encode()
 
 
 def device_parameters(parameters: Mapping[str, str]) -> dict[str, str]:
-    """Those that a fencing device is given, without what is the cluster's."""
+    """Return the parameters to pass to a fence agent, without those that the cluster uses itself."""
     return {
         name: value
         for name, value in parameters.items()
@@ -110,7 +110,7 @@ def device_parameters(parameters: Mapping[str, str]) -> dict[str, str]:
 
 
 def exit_reason(errors: str) -> str:
-    """The last exit reason that an agent gave on its standard error; empty when it gave none."""
+    """Return the last exit reason in an agent's standard error, or an empty string."""
     reasons = [line for line in errors.splitlines() if line.startswith(EXIT_REASON_PREFIX)]
     return printable(reasons[-1].removeprefix(EXIT_REASON_PREFIX).strip()) if reasons else ""
 

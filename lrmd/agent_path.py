@@ -1,4 +1,4 @@
-"""The directory that stands first in the agents' PATH: our commands, and nothing else of the virtual environment."""
+"""Maintains the first directory in the agents' PATH, which exposes Pacekeeper's commands but not its Python."""
 
 import csv
 import os.path
@@ -6,11 +6,11 @@ import sys
 from pathlib import Path
 
 RECORD = "pacekeeper-*.dist-info/RECORD"
-"""The installer's list of files. `importlib.metadata` would take a quarter of the executor's start to read it."""
+"""The installer's file list. Reading it with `importlib.metadata` would take a quarter of the startup time."""
 
 
 def installed_commands() -> list[Path]:
-    """Our commands, sorted by name; none in a checkout that is not installed."""
+    """Return the sorted paths of Pacekeeper's commands, or an empty list if the package is not installed."""
     record = next((found for place in sys.path for found in Path(place).glob(RECORD)), None)
     if record is None:
         return []
@@ -20,7 +20,7 @@ def installed_commands() -> list[Path]:
 
 
 def provide_commands(directory: Path, commands: list[Path]) -> Path:
-    """Make `directory` hold a link to each command, and no other; returns it."""
+    """Create a symbolic link to each command in `directory`, remove stale links, and return the directory."""
     directory.mkdir(parents=True, exist_ok=True)
     directory.chmod(0o755)  # alerts do not run as root
     wanted = {command.name: command for command in commands}

@@ -1,4 +1,4 @@
-"""The executor's side of the worker: starts agents through it, reads what they print, learns how they ended."""
+"""Starts agents through the worker process, and collects their output and exit status for the executor."""
 
 import asyncio
 import contextlib
@@ -22,18 +22,18 @@ from lrmd.classes.agent_class import Launch
 from lrmd.containers.read_only_python import read_only_python
 
 OUTPUT_BYTES = 4096
-"""What is kept of each of the two outputs: the end, and the last exit reason wherever it stands."""
+"""The number of trailing bytes kept from stdout and from stderr. The last exit reason is always kept too."""
 METADATA_BYTES = 1024 * 1024
-"""The same for meta-data, which is useless without its beginning."""
+"""The output limit for meta-data, which must be read completely."""
 SEND_AGAIN_S = 0.05
 _READ_BYTES = 64 * 1024
 _LAST_READS = 16
-"""Reads after the leader's end: what it wrote is in the pipe then; daemons that hold the pipe may write for ever."""
+"""The maximum number of reads after an agent exits. A daemon that inherited the pipe could write forever."""
 
 
 @dataclass(frozen=True, slots=True)
 class ProcessEnd:
-    """How an agent's process ended."""
+    """The exit status, output and timing of a finished agent process."""
 
     run_id: int
     exit_code: int
@@ -42,11 +42,11 @@ class ProcessEnd:
     errors: str
     exec_ms: int
     started_at: int
-    """Wall clock seconds."""
+    """A Unix time."""
     ended_at: int
-    """Wall clock seconds."""
+    """A Unix time."""
     standard: str = ""
-    """As in its Launch."""
+    """The value of `Launch.standard`."""
 
 
 _REASON = EXIT_REASON_PREFIX.encode()
@@ -54,16 +54,16 @@ _REASON = EXIT_REASON_PREFIX.encode()
 
 @dataclass(slots=True)
 class _Tail:
-    """One output pipe and the end of what came through it."""
+    """An output pipe, with a buffer of the last bytes read from it."""
 
     fd: int
     limit: int
     kept: bytearray = field(default_factory=bytearray)
     reason: bytes = b""
-    """The last exit reason before that, whatever came behind it."""
+    """The last exit reason that was trimmed from the buffer."""
 
     def read(self) -> bool:
-        """Take what is there; false when nothing is or the pipe has ended."""
+        """Read the available data. Return False if there is none or the pipe is closed."""
         try:
             data = os.read(self.fd, _READ_BYTES)
         except (BlockingIOError, OSError):
@@ -77,7 +77,7 @@ class _Tail:
         return bool(data)
 
     def text(self) -> str:
-        """What was kept; a first character that the limit cut is left out."""
+        """Return the buffered output, without a leading partial UTF-8 character."""
         start = 0
         while start < min(4, len(self.kept)) and self.kept[start] & 0xC0 == 0x80:
             start += 1
@@ -91,7 +91,7 @@ class _Process:
     output: _Tail
     errors: _Tail
     gate: int
-    """Write end; -1 when the agent was let go."""
+    """The write end of the pipe that blocks the agent's start, or -1 once the agent is released."""
     user: Credentials | None
     pid: int = 0
     let_go: float = 0.0
@@ -99,11 +99,11 @@ class _Process:
 
 
 class AgentProcesses:
-    """Owns the worker and every pipe to an agent.
+    """Manages the worker process and the pipes of all running agents.
 
-    `on_begun(run_id, pid)` is called while the agent waits at its gate: after it has returned the agent is let go.
-    `on_ended` gets the end, `on_lost(run_id, pid, reason)` is called instead where the end can't be observed because
-    the worker died; with pid 0 the agent never ran.
+    `on_begun(run_id, pid)` is called while the new process is still blocked. The agent runs after it returns.
+    `on_ended` receives the exit status. If the status is unavailable, for example because the worker died,
+    `on_lost(run_id, pid, reason)` is called instead. A pid of 0 means that the agent never ran.
     """
 
     def __init__(
@@ -143,13 +143,13 @@ class AgentProcesses:
         self._control = ours
 
     def reopen_logs(self) -> None:
-        """The file that the worker's error output goes to was renamed."""
+        """Signal the worker to reopen its log file after log rotation."""
         if self._worker is not None:
             with contextlib.suppress(ProcessLookupError):
                 self._worker.send_signal(signal.SIGHUP)
 
     def attach(self, loop: asyncio.AbstractEventLoop) -> None:
-        """Begin to listen to the worker."""
+        """Start reading the worker's replies on the event loop."""
         self._loop = loop
         assert self._control is not None
         loop.add_reader(self._control, self._replies)
@@ -157,9 +157,9 @@ class AgentProcesses:
     def spawn(
         self, run_id: int, launch: Launch, output_bytes: int = OUTPUT_BYTES, user: Credentials | None = None
     ) -> None:
-        """Have an agent forked, with the rights of `user` if that is not None.
+        """Ask the worker to start an agent, as `user` if given.
 
-        Raises OSError when descriptors or memory are lacking; then nothing was begun.
+        Raise `OSError`, without starting anything, if file descriptors or memory are exhausted.
         """
         opened: list[int] = []
         try:
@@ -185,17 +185,17 @@ class AgentProcesses:
         self._send()
 
     def over(self, run_id: int, *, signalled: bool) -> None:
-        """From now on this run's process is sent no signal; only one that was never sent any is used for other runs."""
+        """Inform the worker that no more signals will be sent for this run. Only an unsignalled process is reused."""
         self._unsent.append((REQUEST.pack(SPOILT if signalled else FREE, run_id), []))
         self._send()
 
     def pid(self, run_id: int) -> int:
-        """The leader's pid, which is its process group as well; 0 while it is not known or when it has ended."""
+        """Return a run's pid, which is also its process group id, or 0 if it has not started or has ended."""
         process = self._processes.get(run_id)
         return process.pid if process is not None else 0
 
     def close(self) -> None:
-        """Let the worker go: it ends by itself when the agents that run have ended."""
+        """Disconnect from the worker, which exits once the running agents have finished."""
         if self._control is not None:
             if self._loop is not None:
                 self._loop.remove_reader(self._control)
@@ -206,14 +206,14 @@ class AgentProcesses:
             self._release(process)
         self._processes.clear()
 
-    # towards the worker
+    # Communication with the worker
 
     def _require_loop(self) -> asyncio.AbstractEventLoop:
         assert self._loop is not None, "attach() comes before spawn()"
         return self._loop
 
     def _send(self) -> None:
-        """Send what waits, as far as the socket takes it."""
+        """Send queued packets until the socket would block."""
         control = self._control
         if control is None:
             return
@@ -225,9 +225,9 @@ class AgentProcesses:
                 self._require_loop().add_writer(control, self._send)
                 return
             except ConnectionError:
-                return  # the worker died; the reader finds out and sends again to the next one
+                return  # The worker died. The reader detects that and resends to its replacement.
             except OSError:
-                # too many descriptors in flight, no memory: both pass
+                # Too many descriptors in flight, or no memory. Both are temporary.
                 self._require_loop().call_later(SEND_AGAIN_S, self._send)
                 return
             self._unsent.popleft()
@@ -290,7 +290,7 @@ class AgentProcesses:
         )
 
     def _worker_died(self) -> None:
-        """Start another; agents that were not let go are started again, of the others only the end can be seen."""
+        """Restart the worker. Start the agents that had not run yet again, and report the others as lost."""
         assert self._control is not None
         assert self._worker is not None
         loop = self._require_loop()
@@ -330,7 +330,7 @@ class AgentProcesses:
 
 
 def signal_group(pid: int, number: int) -> None:
-    """Signal the process group that `pid` leads, if anything of it is left."""
+    """Send a signal to the process group `pid`, if it still exists."""
     assert pid > 1
     with contextlib.suppress(ProcessLookupError, PermissionError):
         os.killpg(pid, signal.Signals(number))
@@ -348,7 +348,7 @@ def _standard_input(launch: Launch) -> int:
 
 
 def _memory_file(name: str, content: bytes) -> int:
-    """A file without a name, rewound; options of fence agents hold passwords and must not reach a disk."""
+    """Return a rewound in-memory file. Fence agent options contain passwords and must not reach a disk."""
     fd = os.memfd_create(name)
     try:
         view = memoryview(content)

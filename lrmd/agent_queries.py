@@ -1,8 +1,7 @@
-"""Questions of tools: which agents there are, and what an agent says of itself or of parameters.
+"""Serves requests from tools to list agents, read their meta-data and validate parameters.
 
-Agents are programs that trust whoever gives them parameters. So for anybody who may not order the executor, they run
-with his own rights: as his user and groups, without capabilities, and without values that are kept in root's files.
-The core hears nothing of all this.
+Agents trust their parameters. For an unprivileged client, the agent therefore runs with the client's user and groups,
+without capabilities and without access to stashed secrets. These requests bypass the executor's core.
 """
 
 from collections.abc import Callable
@@ -20,13 +19,13 @@ from lrmd.running_agents import DEFAULT_TIMEOUT_MS
 from lrmd.wire import encode
 
 TOOL_ACTIONS = frozenset({"meta-data", "validate-all"})
-"""What a tool may have run."""
+"""The agent actions that a tool may request."""
 FIRST_QUESTION = 1 << 61
-"""Runs with an id from here on, up to those of `traits_cache`, are tools' questions; no note is written of them."""
+"""The first run id for tools' queries. Runs from here on are not recorded in the run directory."""
 OPEN_MAX = 16
-"""Agents that run for one user at the same time."""
+"""The maximum number of concurrent agents per unprivileged user."""
 _OF_ROOT = ("HOME", "USER", "LOGNAME")
-"""Variables that say who runs the daemons."""
+"""Environment variables that identify the daemon's user."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +37,7 @@ class ToolRun:
     output_bytes: int
     timeout_ms: int
     user: Credentials | None
-    """Whose rights it gets; None: those of this process."""
+    """The user to run the agent as, or None for the executor's user."""
 
 
 @dataclass(slots=True)
@@ -50,10 +49,10 @@ class _Question:
 
 
 class ToolQuestions:
-    """What tools wait for.
+    """Tracks the agent runs that tools are waiting for.
 
-    `begin` starts a run, whose end is told by `ended` or `lost`, and sees to it that `overdue` is called when its time
-    is over; it returns what ends that clock, and raises OSError. `kill` ends a run at once.
+    `begin` starts a run and its timeout, and returns a function that cancels the timeout. It may raise `OSError`. The
+    caller reports the outcome through `ended`, `lost` or `overdue`. `kill` terminates a run immediately.
     """
 
     def __init__(
@@ -72,11 +71,11 @@ class ToolQuestions:
         self._open: dict[int, _Question] = {}
 
     def list_agents(self, connection: Connection, message: ListAgents) -> None:
-        """Answer with what is installed."""
+        """Reply with the installed agents."""
         _answer(connection, Agents(message.request, self._finder.find(message.standard, message.provider)))
 
     def run(self, connection: Connection, message: RunOnce) -> str:
-        """Have an agent answer; why that is refused, else nothing."""
+        """Run an agent action for a tool. Return the reason if the request is rejected, or else an empty string."""
         user = None if may(connection.who, Deed.ORDER) else connection.peer
         if user is not None and not self._may_change_user:
             return "the daemons here don't run as root, so no agent can run with your rights: call it yourself"
@@ -119,7 +118,7 @@ class ToolQuestions:
         return ToolRun(run_id, launch, size, message.timeout_ms or DEFAULT_TIMEOUT_MS, user)
 
     def ended(self, end: ProcessEnd) -> None:
-        """An agent has answered."""
+        """Send a finished agent's result to the tool that requested it."""
         question = self._take(end.run_id)
         if question is None:
             return
@@ -134,13 +133,13 @@ class ToolQuestions:
         _answer(question.connection, Ran(question.request, exit_code, status, end.output, errors, end.exec_ms))
 
     def lost(self, run_id: int, reason: str) -> None:
-        """Nobody will learn what an agent says."""
+        """Report to the tool that the agent's result is unavailable."""
         question = self._take(run_id)
         if question is not None:
             _answer(question.connection, _failed(question.request, reason))
 
     def overdue(self, run_id: int) -> None:
-        """The time that a tool gave an agent is over."""
+        """Kill an agent that exceeded the tool's timeout, and report the timeout."""
         question = self._take(run_id)
         if question is not None:
             self._kill(run_id)
@@ -148,7 +147,7 @@ class ToolQuestions:
             _answer(question.connection, _failed(question.request, reason, OperationStatus.TIMEOUT))
 
     def gone(self, connection: Connection) -> None:
-        """A tool has left: what runs for it ends."""
+        """Kill the agents of a tool that has disconnected."""
         for run_id in [run_id for run_id, question in self._open.items() if question.connection is connection]:
             self._take(run_id)
             self._kill(run_id)

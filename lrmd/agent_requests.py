@@ -1,4 +1,4 @@
-"""What the executor, the process that starts its agents, and that one's warm processes tell each other."""
+"""The protocol between the executor, the worker that starts agents, and the worker's reusable processes."""
 
 import struct
 
@@ -7,31 +7,32 @@ import msgspec
 REQUEST = struct.Struct("<cQ")
 """Executor to worker: kind and run id."""
 SPAWN = b"S"
-"""An agent is to run. The name of our module follows, if it is one, then a colon and its home; DESCRIPTORS come
-with it."""
+"""Starts an agent. `MODULE:HOME` follows (see `Launch`), and DESCRIPTORS file descriptors are attached."""
 FREE, SPOILT = b"O", b"X"
-"""The executor will have nothing more to do with a run's process, which may be used again; or may not, since it was
-sent a signal that may not have arrived yet."""
+"""The executor has finished with a run.
+
+FREE allows reuse of its process. SPOILT forbids it, as a signal may be pending.
+"""
 MODULE_BYTES = 200
 FOR_AGENT = 5
 """Descriptors for the agent: request, standard input, output, errors, gate."""
 DESCRIPTORS = FOR_AGENT + 2
-"""The ends of output and errors that are read from are kept by the worker."""
+"""The worker also keeps the read ends of stdout and stderr."""
 
 REPLY = struct.Struct("<cQqq")
 """Worker to executor: kind, run id, pid or 0, wait status or errno."""
 BEGUN, ENDED, FAILED = b"B", b"E", b"F"
 
 GO = b"g\n"
-"""Opens the gate."""
+"""Written to the gate pipe to let a blocked agent start."""
 
 
 class AgentCommand(msgspec.Struct, frozen=True):
-    """What an agent's process is to become: the content of the request's file."""
+    """The command, environment and user for an agent process, passed in the request file."""
 
     module: str
-    """Of an agent that is written in Python and comes with us; empty for all others."""
+    """The module of a built-in Python agent. Empty for external programs."""
     argv: tuple[str, ...]
     environment: dict[str, str]
     rights: tuple[int, int, tuple[int, ...]] | None
-    """User, group and other groups, where they are not those of this process."""
+    """The uid, gid and supplementary groups to switch to, or None to keep the current ones."""

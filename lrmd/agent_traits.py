@@ -1,9 +1,8 @@
-"""What an agent's meta-data says about changes of its parameters, and how an agent is asked to reload.
+"""Extracts the reload action and the reloadable and private parameters from an agent's meta-data.
 
-With it the controller writes into the history which parameters need a restart (`op-force-restart`) and which are
-secret (`op-secure-params`). An agent of OCF 1.1 has the action `reload-agent` and marks parameters as `reloadable`;
-one of OCF 1.0 may have the action `reload`, and then every parameter that is not `unique` is reloadable. In OCF 1.1
-`reload` is the service's own reload and says nothing about parameters.
+The controller records them in the history as `op-force-restart` and `op-secure-params`. An OCF 1.1 agent has the action
+`reload-agent` and marks parameters as `reloadable`. If an OCF 1.0 agent has the action `reload`, every parameter that
+is not `unique` is reloadable. In OCF 1.1, `reload` reloads the service itself and is unrelated to parameters.
 
 Source: OCF resource agent API 1.0 and 1.1; Pacemaker Explained, "Reloading an Agent After a Definition Change".
 """
@@ -20,27 +19,27 @@ LEGACY_RELOAD = "reload"
 RELOAD = "reload-agent"
 
 NEED_TRAITS = RELOADS | {"start", "monitor", "promote", "demote", "notify", "migrate_to", "migrate_from"}
-"""Actions whose result is of interest when parameters change."""
+"""Actions whose results are recorded with the restart and secure digests."""
 
 _SECRETS_BY_CUSTOM = ("password", "passwd", "user")
-"""Where no parameter is marked as private, these names are taken for secrets."""
+"""Parameter names that are treated as secret if the agent marks none as private."""
 _OCF_1_1 = (1, 1)
 _TRUE = frozenset({"1", "true", "yes", "on", "y"})
 
 
 class NoTraits(ValueError):
-    """An agent's output is not meta-data; the message says why."""
+    """An agent's output is not valid meta-data."""
 
 
 class Described(msgspec.Struct, frozen=True):
-    """The traits, and the name of the agent's action that takes over new parameters; empty: it has none."""
+    """An agent's parameter traits and the name of its reload action, which is empty if it has none."""
 
     traits: AgentTraits
     reload: str = ""
 
 
 def describe(metadata: str) -> Described:
-    """Read meta-data. Lists of parameters are in the reverse order of the meta-data's. Raises NoTraits."""
+    """Parse an agent's meta-data, or raise `NoTraits`. Parameters are listed in reverse document order."""
     try:
         root = ElementTree.fromstring(metadata)
     except ElementTree.ParseError as error:
@@ -71,6 +70,6 @@ def _is_set(parameter: ElementTree.Element, attribute: str) -> bool:
 
 
 def _version(text: str) -> tuple[int, ...]:
-    """`1.1` as numbers; what is no version counts as the oldest."""
+    """Parse a version such as `1.1`. An invalid version sorts before all others."""
     parts = text.strip().split(".")
     return tuple(int(part) for part in parts) if all(is_number(part) for part in parts) else ()

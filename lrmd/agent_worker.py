@@ -1,13 +1,14 @@
-"""The process that starts agents: small, single-threaded, and warm for those that are written in Python.
+"""The worker: a small, single-threaded process that starts agents on behalf of the executor.
 
-The executor itself never forks: a process with an event loop, threads and a big heap is a bad parent. This one starts
-programs (`program_start`), and keeps processes in which our own agents run (`warm_process`), forked when it has
-imported what was asked for so far; a call that names a home has a process that serves no other. It decides
-nothing. Its socket's other end is the executor's; when that is gone, it stays only until the agents that it has started
-have ended, and reads what they print, because a pipe without a reader would kill them in the middle of their work.
+The executor does not fork agents itself, because it has an event loop, threads and a large heap. The worker spawns
+external programs (`lrmd.program_start`) and keeps a pool of warm processes, which have the built-in Python agents
+already imported (`lrmd.warm_process`). A call with a `home` key gets a process dedicated to that key.
 
-An agent waits at its gate (a pipe) until the executor has written down its pid, so that a successor finds it. Where
-the executor dies before that, the gate ends and the agent was never run.
+If the executor dies, the worker stays until its agents have exited. It keeps reading their output, because SIGPIPE
+would otherwise kill them in mid-operation.
+
+Each agent blocks on a pipe, the gate, until the executor has recorded its pid for crash recovery. If the executor dies
+first, the pipe closes and the agent never runs.
 """
 
 import contextlib
@@ -49,10 +50,13 @@ from lrmd.agent_requests import (
 )
 
 PATIENCE_S = 0.01
-"""So long calls may wait, or all warm processes have one, and none gets another, before there is one more. To make one
-takes about as long, and most calls are over sooner. One more is made before it is needed, so that no call waits."""
+"""How long all warm processes may stay busy, with no new call dispatched, before another is forked.
+
+A fork takes about this long, and most calls finish sooner. The spare is forked before it is needed, so that no call
+waits.
+"""
 IDLE_S = 60.0
-"""The last one stays; others that have had no call for so long end."""
+"""The idle time after which a warm process exits. One is always kept."""
 
 _READ_BYTES = 64 * 1024
 _INT = struct.Struct("i")
@@ -63,11 +67,11 @@ _execution = msgspec.msgpack.Decoder(AgentCommand)
 class _Child:
     pid: int
     run_id: int = 0
-    """0: a warm process without a call."""
+    """0 for an idle warm process."""
     outputs: list[int] = field(default_factory=list)
-    """Kept open for the case that the executor dies."""
+    """The read ends of the agent's output pipes, kept open in case the executor dies."""
     channel: socket.socket | None = None
-    """Of a warm process; None when it takes no more calls."""
+    """The socket to a warm process, or None once it accepts no more calls."""
     imports: int = 0
     """How many modules the worker had imported when it forked this one."""
     free_since: float = 0.0
@@ -76,7 +80,7 @@ class _Child:
 
 @dataclass(frozen=True, slots=True)
 class _Call:
-    """What is to run in a warm process."""
+    """An agent invocation and its file descriptors."""
 
     run_id: int
     for_agent: Sequence[int]
@@ -87,7 +91,7 @@ def main(descriptor: int) -> None:
     """Serve the executor whose socket is `descriptor` until it is gone, then wait for the agents."""
     follow_rotation()
     control = socket.socket(fileno=descriptor)
-    # agents and the daemons that they start must not hold it: its end is how death is noticed on both sides
+    # Agents and their daemons must not inherit the socket, because each side detects the other's death by EOF.
     control.set_inheritable(False)
     become_ordinary()
     signal.signal(signal.SIGINT, signal.SIG_IGN)
@@ -102,23 +106,23 @@ def main(descriptor: int) -> None:
 
 
 class AgentWorker:
-    """Owns the processes of the agents.
+    """Starts, pools and reaps agent processes.
 
-    A warm process gets a call only after the executor has said that it is done with the one before (FREE): until then
-    a signal that is meant for that one may be on its way.
+    A warm process is reused only after the executor has sent FREE for its previous call. Until then, a signal for that
+    call may still arrive.
     """
 
     def __init__(self, control: socket.socket) -> None:
         self._control = control
         self._children: dict[int, _Child] = {}
-        """By pidfd."""
+        """All child processes, keyed by pidfd."""
         self._channels: dict[int, _Child] = {}
         """Warm processes by their channel's descriptor."""
         self._free: list[_Child] = []
         self._at_home: dict[str, _Child] = {}
-        """Free ones that serve one home; they end by themselves with it."""
+        """Idle dedicated processes, keyed by `home`. Each exits when its container does."""
         self._done: dict[int, _Child] = {}
-        """Warm processes whose call has ended, by its run id, until it is over for the executor as well."""
+        """Warm processes that finished a call and await the executor's FREE or SPOILT, keyed by run id."""
         self._waiting: deque[_Call] = deque()
         self._imports = 0
         self._moved_on = time.monotonic()
@@ -127,10 +131,10 @@ class AgentWorker:
         self._poller.register(control, select.POLLIN)
 
     def serve(self) -> None:
-        """Carry out requests. Raises ConnectionError when the executor is gone."""
+        """Process the executor's requests. Raise `ConnectionError` when it disconnects."""
         while True:
             for fd, _ in self._poller.poll(self._pause_ms()):
-                # one that was closed in this turn may be another's by now: nothing here waits for what it expects
+                # A descriptor may have been closed and reused in this iteration, so no handler may block on it.
                 if fd == self._control.fileno():
                     self._requested()
                 elif fd in self._channels:
@@ -146,7 +150,7 @@ class AgentWorker:
                     self._moved_on = time.monotonic()
 
     def outlive(self) -> None:
-        """The executor is gone: read for the agents that are left, until they have ended."""
+        """After the executor has exited, discard the remaining agents' output until they finish."""
         for call in self._waiting:
             _close_all([*call.for_agent, *call.outputs])
         for child in list(self._channels.values()):
@@ -166,7 +170,7 @@ class AgentWorker:
                 if not os.read(fd, _READ_BYTES):
                     poller.unregister(fd)
 
-    # what the executor says
+    # Requests from the executor
 
     def _requested(self) -> None:
         data, descriptors = warm_process.receive(self._control, REQUEST.size + MODULE_BYTES)
@@ -175,13 +179,13 @@ class AgentWorker:
         kind, run_id = REQUEST.unpack_from(data)
         if kind in (FREE, SPOILT):
             if (child := self._done.pop(run_id, None)) is None:
-                return  # it has ended
+                return  # The process has exited.
             if kind == FREE:
                 self._set_free(child)
             else:
                 self._let_go(child)
             return
-        if len(descriptors) != DESCRIPTORS:  # there was no room for them
+        if len(descriptors) != DESCRIPTORS:  # The file descriptor limit was reached.
             _close_all(descriptors)
             self._reply(FAILED, run_id, 0, errno.EMFILE)
             return
@@ -199,7 +203,7 @@ class AgentWorker:
             self._hand_out()
 
     def _start_program(self, call: _Call) -> bool:
-        """False when it takes a process of ours to become this program."""
+        """Spawn an external agent directly. Return False if a forked Python process must execute it instead."""
         request, *standard, waits = call.for_agent
         wanted = _execution.decode(os.pread(request, os.fstat(request).st_size, 0))
         if not program_start.is_simple(wanted):
@@ -216,7 +220,7 @@ class AgentWorker:
 
     def _call_at_home(self, call: _Call, module: str, home: str) -> None:
         for output in call.outputs:
-            os.fchmod(output, 0o666)  # a script of any user may open its own by name, as `>/dev/stderr` does
+            os.fchmod(output, 0o666)  # A script of any user may reopen its output, as in `>/dev/stderr`.
         if (child := self._at_home.pop(home, None)) is not None and self._give(child, call):
             return
         _import(module)
@@ -226,7 +230,7 @@ class AgentWorker:
             self._fail(call, error)
             return
         child.home = home
-        with contextlib.suppress(OSError):  # as it does itself; a signal to its group may come sooner
+        with contextlib.suppress(OSError):  # The child does this too, but a group signal could arrive first.
             os.setpgid(child.pid, child.pid)
         if not self._give(child, call):
             self._fail(call, OSError(errno.ESRCH, "it has ended"))
@@ -241,12 +245,12 @@ class AgentWorker:
     # warm processes
 
     def _pause_ms(self) -> int | None:
-        """How long there need not be more warm processes, or fewer; None: until something happens."""
+        """Return the time until the pool must grow or shrink, or None to wait indefinitely."""
         if not self._free:
             if not self._channels and self._waiting:
                 return 0
             if not self._imports and not self._waiting:
-                return None  # many clusters have no agents of ours
+                return None  # Many clusters use no built-in agents.
             until = self._moved_on + PATIENCE_S
         elif len(self._free) > 1:
             until = self._free[0].free_since + IDLE_S
@@ -255,12 +259,12 @@ class AgentWorker:
         return max(0, math.ceil((until - time.monotonic()) * 1000))
 
     def _is_heard(self) -> bool:
-        """Whether the executor has read what it was told. Else it is behind, and another process would wait as well."""
+        """Return whether the executor has read all replies. If it is the bottleneck, more processes would not help."""
         unread = fcntl.ioctl(self._control, termios.TIOCOUTQ, bytes(_INT.size))
         return _INT.unpack(unread) == (0,)
 
     def _thin_out(self) -> None:
-        """Those at the front have been free for longest, as the last one is always taken."""
+        """Retire warm processes that have been idle for too long. The pool is a stack, so the oldest are first."""
         while len(self._free) > 1 and self._free[0].free_since + IDLE_S <= time.monotonic():
             self._let_go(self._free[0])
 
@@ -275,7 +279,7 @@ class AgentWorker:
         self._set_free(child)
 
     def _new_process(self, serve: Callable[[socket.socket], NoReturn]) -> _Child:
-        """Raises OSError."""
+        """Fork a process that runs `serve`. Raise `OSError` on failure."""
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         try:
             pid = os.fork()
@@ -298,20 +302,20 @@ class AgentWorker:
             if child.channel is None or self._at_home.setdefault(child.home, child) is not child:
                 self._let_go(child)
         elif child.imports < self._imports:
-            self._let_go(child)  # it would have to import what later ones have
+            self._let_go(child)  # It lacks modules that newer processes have preloaded.
         elif child.channel is not None:
             child.free_since = time.monotonic()
             self._free.append(child)
             self._hand_out()
 
     def _hand_out(self) -> None:
-        """Give calls to processes as long as there are both."""
+        """Assign waiting calls to idle processes."""
         while self._waiting and self._free:
             if self._give(self._free.pop(), self._waiting[0]):
                 self._moved_on = time.monotonic()
 
     def _give(self, child: _Child, call: _Call) -> bool:
-        """False: it takes no more calls, or somebody has killed it; its end is noticed."""
+        """Send a call to a warm process. Return False if the process has exited or accepts no more calls."""
         assert child.channel is not None
         try:
             socket.send_fds(child.channel, [b"c"], call.for_agent)
@@ -325,7 +329,7 @@ class AgentWorker:
         return True
 
     def _call_ended(self, child: _Child) -> None:
-        """A warm process has said how its call ended, or says no more."""
+        """Handle a warm process's result, or the closing of its socket."""
         assert child.channel is not None
         try:
             word = child.channel.recv(1)
@@ -343,7 +347,7 @@ class AgentWorker:
         self._reply(ENDED, run_id, child.pid, word[0] << 8)
 
     def _let_go(self, child: _Child) -> None:
-        """It ends when its call does, if it has one."""
+        """Remove a warm process from the pool. It exits after its current call."""
         if child.channel is not None:
             self._poller.unregister(child.channel)
             del self._channels[child.channel.fileno()]
@@ -354,7 +358,7 @@ class AgentWorker:
         if self._at_home.get(child.home) is child:
             del self._at_home[child.home]
 
-    # ends
+    # Process exits
 
     def _watch(self, child: _Child) -> None:
         pidfd = os.pidfd_open(child.pid)
@@ -362,7 +366,7 @@ class AgentWorker:
         self._poller.register(pidfd, select.POLLIN)
 
     def _reap(self, pidfd: int) -> None:
-        """A process has ended; what the executor is told."""
+        """Reap an exited child, and report its status to the executor if it had a call."""
         if os.waitid(os.P_PIDFD, pidfd, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None:
             return
         child = self._children[pidfd]
@@ -373,7 +377,7 @@ class AgentWorker:
             self._reply(ENDED, child.run_id, child.pid, status)
 
     def _bury(self, pidfd: int) -> int:
-        """Its wait status."""
+        """Wait for a child, close its descriptors and return its wait status."""
         child = self._children.pop(pidfd)
         _, status = os.waitpid(child.pid, 0)
         _close_all([pidfd, *child.outputs])
@@ -386,13 +390,13 @@ def _close_all(descriptors: Sequence[int]) -> None:
 
 
 def _import(module: str) -> bool:
-    """Have an agent of ours in memory before the fork: only its first run, a probe as a rule, pays for that.
+    """Import a built-in agent before forking, so that only its first run pays for the import.
 
-    False: it was there already.
+    Return False if there was nothing to import.
     """
     if not module or module in sys.modules:
         return False
-    with contextlib.suppress(ImportError, OSError):  # said where it runs
+    with contextlib.suppress(ImportError, OSError):  # The agent's process reports the error.
         loaded = importlib.import_module(module)
         if hasattr(loaded, "warm_up"):
             loaded.warm_up()

@@ -1,4 +1,4 @@
-"""Finds agents, and knows how an operation of one is run: asks the file of its class."""
+"""Finds agents and prepares their command lines by delegating to the resource classes."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -19,11 +19,11 @@ from lrmd.classes.systemd import SystemdClass
 from lrmd.messages import AgentName, OcfExit, Operation, OperationStatus
 
 _ALIAS = "service"
-"""The class whose agents are those of others."""
+"""The class that is an alias for lsb and systemd."""
 
 
 class SecretMissing(AgentNotFound):
-    """A parameter's value is kept in a file of each node, and this node has none."""
+    """A parameter's value is a stashed secret, and its file is missing on this node."""
 
     def __init__(self, agent: AgentName, reason: str) -> None:
         super().__init__(agent, reason, OcfExit.NOT_CONFIGURED)
@@ -31,7 +31,7 @@ class SecretMissing(AgentNotFound):
 
 
 class AgentFinder:
-    """Turns operations into processes."""
+    """Lists the installed agents and translates operations into commands."""
 
     def __init__(self, directories: NodeDirectories, commands: Path, environ: Mapping[str, str]) -> None:
         self._directories = directories
@@ -54,7 +54,10 @@ class AgentFinder:
         provide_state_directory(self.base)
 
     def prepare(self, operation: Operation) -> Launch | ImmediateResult:
-        """How to run it, or its answer. Raises AgentNotFound, SecretMissing."""
+        """Return the command for an operation, or its result if no process is needed.
+
+        Raise `AgentNotFound` or `SecretMissing` if it cannot run.
+        """
         if MARK in operation.parameters.values():
             operation = self.with_secrets(operation)
         found = self._classes.get(operation.agent.standard)
@@ -64,7 +67,7 @@ class AgentFinder:
         return found.prepare(operation)
 
     def with_secrets(self, operation: Operation) -> Operation:
-        """The operation with the values that are in files of this node. Raises SecretMissing."""
+        """Return the operation with its stashed secrets filled in. Raise `SecretMissing` if one is absent."""
         parameters = dict(operation.parameters)
         for name in [name for name, value in parameters.items() if value == MARK]:
             try:
@@ -76,11 +79,11 @@ class AgentFinder:
         return msgspec.structs.replace(operation, parameters=parameters)
 
     def find(self, standard: str, provider: str) -> tuple[AgentName, ...]:
-        """The agents that are installed, sorted; empty strings match all but the provider `pacekeeper`."""
+        """Return the installed agents, sorted. An empty filter matches everything except the provider `pacekeeper`."""
         asked = [standard] if standard else [name for name in RUN if name != _ALIAS]
         names = {name for each in asked if each in self._classes for name in self._classes[each].find(provider)}
         return tuple(sorted(name for name in names if provider in ("", name.provider)))
 
     def in_file(self, path: str, operation: Operation) -> Launch:
-        """How to run an OCF agent that lies in this file, installed or not. Raises AgentNotFound."""
+        """Return the command for an OCF agent at an arbitrary path. Raise `AgentNotFound` if it is not executable."""
         return self._ocf.in_file(Path(path), operation)

@@ -1,19 +1,18 @@
-"""What a resource runs with, and which operations are given that in the place of what is ordered.
+"""Decides whether an operation uses the requested parameters or those with which the resource was started.
 
-Between a start and its stop the configuration may change, lose the resource, or give its name to another agent. What
-ends a running resource, or asks whether it runs, has to speak to what was started. A stop with today's address would
-leave yesterday's on the node, for ever and unseen.
+While a resource runs, its definition can be changed, deleted or given another agent. A stop or probe must address the
+running instance. For example, stopping a virtual IP with its new address would leave the old one on the node unnoticed.
 
-| operation | runs with |
+| Operation | Parameters |
 |---|---|
-| stop, demote, notify | what the resource was started with |
-| probe | the same; where that does not run, what is ordered |
-| stop after a failed one and a cleanup | what is ordered, then the former if that still runs |
-| all others | what is ordered |
+| stop, demote, notify | the start parameters |
+| probe | the start parameters, then the requested ones if nothing is running |
+| stop after a failed stop and a cleanup | the requested ones, then the start parameters if it still runs |
+| all others | the requested ones |
 
-Time limits and what an operation says of itself are always the order's.
+Timeouts and operation attributes always come from the request.
 
-Source: Pacemaker's controller sends a stop with the parameters of the last good start, reload or probe.
+Source: Pacemaker's controller sends a stop with the parameters of the last successful start, reload or probe.
 """
 
 from enum import Enum
@@ -26,7 +25,7 @@ from lrmd.messages import Finished, OcfExit, Operation, OperationStatus
 from lrmd.outcome import ExecutionOutcome
 
 _OF_OPERATIONS = frozenset({"OCF_CHECK_LEVEL", "trace_ra", "trace_file"})
-"""Parameters that tell how an operation is done, and nothing of what runs: always the order's."""
+"""Parameters that control the operation rather than the resource. They always come from the request."""
 
 _NAME = "CRM_meta_name"
 
@@ -44,24 +43,24 @@ _OF_THE_INSTANCE = frozenset(
         "promoted_node_max",
     )
 )
-"""Meta-attributes that tell an agent which instance of a clone it looks after, and of how many."""
+"""Meta attributes that identify a clone instance and describe its clone."""
 
 
 class ExecutionStep(Enum):
-    """What one execution of an operation is run with; some operations take several."""
+    """Selects the parameters for one agent run. Some operations need several runs."""
 
     ORDERED = "ordered"
-    """What is ordered; the last step."""
+    """Use the requested parameters. No step follows."""
     STARTED = "started"
-    """What the resource was started with."""
+    """Use the parameters with which the resource was started."""
     TRY = "try"
-    """A stop with what is ordered, which may not be what runs."""
+    """Try a stop with the requested parameters, which may differ from those of the running resource."""
     LOOK = "look"
-    """A probe with what it was started with, after a good TRY."""
+    """After a successful TRY, probe with the start parameters."""
 
 
 def begun_with(operation: Operation, call_id: int, *, has_run: bool) -> AsStarted | None:
-    """What a resource runs with after this operation; None for fence devices, for which nothing runs."""
+    """Return the start parameters that an operation establishes, or None for a fence device."""
     if operation.agent.standard == STONITH:
         return None
     meta = {name: value for name, value in operation.meta.items() if name in _OF_THE_INSTANCE}
@@ -69,7 +68,7 @@ def begun_with(operation: Operation, call_id: int, *, has_run: bool) -> AsStarte
 
 
 def from_history(record: SavedResource) -> AsStarted | None:
-    """The same from a record that does not say it, if one of its results tells."""
+    """Reconstruct the start parameters from the history of a record that lacks them, if possible."""
     newest = max((result for result in record.history if _tells(result)), key=lambda each: each.call_id, default=None)
     if newest is None:
         return None
@@ -78,7 +77,7 @@ def from_history(record: SavedResource) -> AsStarted | None:
 
 
 def first_step(operation: Operation, started: AsStarted | None) -> ExecutionStep:
-    """How an operation begins."""
+    """Return the first execution step of an operation."""
     if started is None:
         return ExecutionStep.ORDERED
     if operation.action == "stop":
@@ -93,7 +92,7 @@ def first_step(operation: Operation, started: AsStarted | None) -> ExecutionStep
 def next_step(
     step: ExecutionStep, operation: Operation, started: AsStarted | None, outcome: ExecutionOutcome
 ) -> ExecutionStep | None:
-    """How an operation goes on after a step that ended so; None: this was its end."""
+    """Return the step that follows a step with this outcome, or None if the operation is complete."""
     if started is None or not outcome.is_known:
         return None
     match step:
@@ -110,7 +109,7 @@ def next_step(
 
 
 def given(operation: Operation, step: ExecutionStep, started: AsStarted | None) -> Operation:
-    """What the agent is run with in this step."""
+    """Return the operation with the agent and parameters to use in the given step."""
     if started is None or step in (ExecutionStep.ORDERED, ExecutionStep.TRY):
         return operation
     parameters = {name: value for name, value in started.parameters.items() if name not in _OF_OPERATIONS}
@@ -130,9 +129,10 @@ def given(operation: Operation, step: ExecutionStep, started: AsStarted | None) 
 
 
 def as_found(operation: Operation, started: AsStarted) -> Operation:
-    """A probe or a demote of what was started: its history says with what, so that a change since then is noticed.
+    """Return a probe or demote with the start parameters, so that its recorded digest reveals any later change.
 
-    A parameter that is not ordered any more may have been one of the start alone; it is no reason for a restart.
+    Parameters that the request lacks are omitted. They may have belonged only to the start operation, and must not
+    trigger a restart.
     """
     ran = given(operation, ExecutionStep.STARTED, started)
     parameters = {name: value for name, value in ran.parameters.items() if name in operation.parameters}
@@ -140,7 +140,7 @@ def as_found(operation: Operation, started: AsStarted) -> Operation:
 
 
 def changed(operation: Operation, started: AsStarted) -> tuple[str, ...]:
-    """What is ordered and differs from what the resource runs with: names of parameters, sorted, or `agent`."""
+    """Return the sorted names of the parameters that changed since the start, preceded by `agent` if that changed."""
     ordered = operation.parameters
     names = {*ordered, *started.parameters} - _OF_OPERATIONS
     differing = tuple(sorted(name for name in names if ordered.get(name) != started.parameters.get(name)))
@@ -148,14 +148,20 @@ def changed(operation: Operation, started: AsStarted) -> tuple[str, ...]:
 
 
 def _is_another(operation: Operation, started: AsStarted) -> bool:
-    """Whether an order has values of its own. That of a resource which left the configuration has none."""
+    """Return whether a request has different parameters.
+
+    The request for a deleted resource has none and so does not.
+    """
     if operation.agent == started.agent and not operation.parameters:
         return False
     return bool(changed(operation, started))
 
 
 def _may_run(outcome: ExecutionOutcome) -> bool:
-    """Where the parameters may be wrong only what plainly runs counts: many agents just fail then."""
+    """Return whether a probe found the resource active or timed out.
+
+    Other errors do not count, because many agents fail when their parameters are wrong.
+    """
     if outcome.status is OperationStatus.TIMEOUT:
         return True
     return says_active(outcome.exit_code, outcome.status)

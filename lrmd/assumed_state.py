@@ -1,4 +1,4 @@
-"""Resources whose agent can't tell whether they run: they do where they were started."""
+"""Resources whose agent cannot report a status are assumed to be running on the node that started them."""
 
 from lrmd.actions import STONITH, is_probe
 from lrmd.class_codes import SCRIPTS
@@ -6,15 +6,15 @@ from lrmd.messages import OcfExit, Operation, OperationStatus
 from lrmd.outcome import ExecutionOutcome
 
 NO_STATUS = "it knows no status: all that is known is that it was started here, and nobody notices when it dies"
-"""Exit reason of scripts that can't be monitored."""
+"""The exit reason for scripts that cannot be monitored."""
 
 
 def as_known_here(
     operation: Operation, standard: str, outcome: ExecutionOutcome, *, is_active: bool
 ) -> ExecutionOutcome:
-    """The outcome of an execution; of a monitor that says nothing, whether the resource was started here.
+    """Return the outcome, replacing an inconclusive monitor result with the executor's own record, `is_active`.
 
-    `standard`: the class of the agent that ran.
+    `standard` is the class of the agent that ran.
     """
     if not _is_untold(operation, standard, outcome):
         return outcome
@@ -27,9 +27,9 @@ def as_known_here(
 
 
 def _is_untold(operation: Operation, standard: str, outcome: ExecutionOutcome) -> bool:
-    """Whether a monitor says nothing of its resource.
+    """Return whether a monitor gives no information about the resource's state.
 
-    A fence device is not a process: a probe does not ask whether it answers. A script may know no status.
+    This applies to the probe of a fence device, which is not contacted, and to scripts without a status action.
     """
     if standard == STONITH:
         return is_probe(operation)

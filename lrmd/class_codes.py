@@ -1,10 +1,10 @@
-"""Exit codes of agents that are not OCF agents, translated into those of OCF.
+"""Translates the exit codes of LSB, Heartbeat and fence agents to OCF exit codes.
 
-Sources: LSB 5.0, "Init Script Actions" (exit codes of `status` and of the other actions); for scripts of Heartbeat
-version 1, what its ResourceManager and the lrmd of cluster-glue read from the output of `status`.
+A script without a `status` action prints its usage or, for Heartbeat version 1, succeeds silently. Both become
+UNIMPLEMENTED, and the executor then relies on whether it started the resource.
 
-A script may know no `status` at all: it answers with its usage, or, a version 1 script, with nothing and success. That
-is UNIMPLEMENTED here, and the executor knows whether it has started it.
+Sources: LSB 5.0, "Init Script Actions"; for Heartbeat version 1 scripts, the parsing of `status` output in its
+ResourceManager and in the lrmd of cluster-glue.
 """
 
 import re
@@ -12,12 +12,12 @@ import re
 from lrmd.messages import OcfExit
 
 _LSB_STATUS = {0: OcfExit.OK, 1: OcfExit.NOT_RUNNING, 2: OcfExit.NOT_RUNNING, 3: OcfExit.NOT_RUNNING}
-"""Dead with a pid file and dead with a lock file are not running; 4 is unknown."""
+"""LSB status codes. 1 and 2 (dead, with a pid or lock file) count as not running, and 4 is unknown."""
 _LSB_INSTALLED = {150: OcfExit.NOT_INSTALLED, 151: OcfExit.PERMISSION}
 """From the range that the LSB leaves to applications; Pacemaker gives them these meanings."""
 
 _STOPPED = re.compile(r"\bnot\b.*running|stopped", re.IGNORECASE | re.DOTALL)
-"""Anything may stand between the words: `not currently running`."""
+"""Allows text between the words, as in `not currently running`."""
 _RUNNING = re.compile(r"(?i:running)|(?<![A-Z])OK(?:AY)?(?![A-Z])")
 """OK only in capitals, and not inside of a word like BROKEN."""
 
@@ -27,7 +27,7 @@ _USAGE = re.compile(r"^\s*usage\b.*\b(start|stop)\b", re.IGNORECASE | re.MULTILI
 
 
 def to_ocf(standard: str, action: str, exit_code: int, output: str, errors: str = "") -> int:
-    """The OCF exit code for what an agent of this class said; codes that have no meaning become GENERIC."""
+    """Return the OCF exit code for an agent's result. Undefined codes become GENERIC."""
     if standard in SCRIPTS and action == "monitor" and (_USAGE.search(output) or _USAGE.search(errors)):
         return OcfExit.UNIMPLEMENTED
     match standard:
@@ -49,7 +49,7 @@ def _from_lsb(action: str, exit_code: int) -> int:
 
 
 def _from_heartbeat(action: str, exit_code: int, output: str) -> int:
-    """`status` speaks by its output: what says "stopped" or "not running" is not, what says "running" or "OK" is."""
+    """Translate the result of a Heartbeat version 1 script, whose `status` is read from its output."""
     if action != "monitor":
         return OcfExit.OK if exit_code == 0 else OcfExit.GENERIC
     if exit_code == 0 and not output.strip():

@@ -1,4 +1,4 @@
-"""The client side of the lrmd socket, for asyncio programs. It holds no policy: no retry, no request numbers."""
+"""An asyncio client for the lrmd socket. Retries and request numbering are left to the caller."""
 
 from collections.abc import AsyncIterator
 
@@ -9,10 +9,10 @@ from lrmd.wire import decode_from_executor, encode
 
 
 class ExecutorClient:
-    """One connection to the executor of this node.
+    """A connection to this node's executor.
 
-    The controller sends `Hello("crmd")` first; that is taken from root and the daemons' user only. Everybody else is a
-    tool, which may list agents and ask for meta-data and validate-all; it may leave out Hello.
+    The controller first sends `Hello("crmd")`, which is accepted only from root and the daemons' user. Other clients
+    are tools. They need not send `Hello`, and may only list agents and run meta-data and validate-all.
     """
 
     def __init__(self, connection: unix.Connection) -> None:
@@ -24,14 +24,13 @@ class ExecutorClient:
         return cls(await unix.connect(directories.lrmd_socket))
 
     def send(self, message: ControllerToExecutor) -> None:
-        """Queue one message; never waits. Lost without a sign when lrmd is gone: `events` ends then."""
+        """Queue a message without blocking. If lrmd has exited, the message is dropped and `events` ends."""
         self._connection.send(encode(message))
 
     async def events(self) -> AsyncIterator[ExecutorToController]:
-        """What lrmd says, in order, until the connection ends. Raises MalformedExecutorMessage."""
+        """Yield the executor's messages until the connection closes. May raise `MalformedExecutorMessage`."""
         while (payload := await self._connection.receive()) is not None:
             yield decode_from_executor(payload)
 
     def close(self) -> None:
-        """End the connection."""
         self._connection.close()

@@ -1,6 +1,6 @@
-"""Who is connected to the executor's socket: one controller, and tools that only ask.
+"""Serves the connections to the executor's socket: one controller, and any number of read-only tools.
 
-What somebody may do is decided by who the kernel says he is (`ipc.permissions`), not by the name that he gives.
+Permissions depend on the socket credentials (`ipc.permissions`), not on the name that a client sends.
 """
 
 from collections.abc import Callable
@@ -24,9 +24,9 @@ class ControllerChanged(Protocol):
 
 
 class ExecutorClients:
-    """Routes messages: the newest connection that may order and says Hello("crmd") is the controller.
+    """Routes client messages. The newest privileged connection that sends `Hello("crmd")` is the controller.
 
-    All others are tools. What they ask goes to `questions`, and nothing of it to the core.
+    All other clients are tools, whose requests go to `questions` and never reach the core.
     """
 
     def __init__(
@@ -61,11 +61,11 @@ class ExecutorClients:
                 try:
                     message = decode_from_controller(payload)
                 except MalformedExecutorMessage:
-                    break  # whoever it is does not speak this protocol; nothing was changed
+                    break  # The client does not use this protocol. Nothing was changed.
                 refusal = self._said(connection, message)
                 if refusal:
                     connection.send(encode(Refused(getattr(message, "request", 0), refusal)))
-                    if not told:  # once for a connection
+                    if not told:  # Log only once per connection.
                         self._note(connection, message, refusal)
                     told = True
         finally:
@@ -77,9 +77,9 @@ class ExecutorClients:
             self._controller.send(encode(message))
 
     def _said(self, connection: Connection, message: ControllerToExecutor) -> str:
-        """Take a message to where it belongs; why it is refused, else nothing."""
+        """Route a message to its handler. Return the reason if it is rejected, or else an empty string."""
         if connection is self._controller:
-            self._on_message(message)  # one that greets again gets the table; what it has running goes on
+            self._on_message(message)  # A repeated Hello returns the table and leaves operations running.
             return ""
         match message:
             case Hello(client=name) if name != CONTROLLER:

@@ -1,11 +1,11 @@
-"""The classes of agents: one file each, which finds its agents, describes them and says how an operation is run.
+"""The resource classes. Each module finds the agents of one class and builds their commands.
 
-`ipc.agent_classes` lists them, `lrmd.agents` asks them, and `agent_class` is what they have in common.
+`ipc.agent_classes` lists the classes, `lrmd.agents` dispatches to them, and `agent_class` defines their interface.
 
-- ocf: `<OCF_ROOT>/resource.d/<provider>/<type>`, and the agents that are shipped
-- lsb: init scripts, with `handover` for those that are units
-- heartbeat: scripts of Heartbeat version 1
-- systemd: units, through `lrmd.systemd`
-- service: whichever of lsb and systemd has it
+- ocf: `<OCF_ROOT>/resource.d/<provider>/<type>`, and the built-in agents
+- lsb: init scripts, including those that redirect to systemd (`lrmd.classes.handover`)
+- heartbeat: Heartbeat version 1 scripts
+- systemd: units, controlled by `lrmd.systemd`
+- service: an alias for lsb or systemd
 - stonith: fence agents
 """

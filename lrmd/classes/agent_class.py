@@ -1,4 +1,4 @@
-"""What every class of agents can do, how it says so, and how files of agents are found."""
+"""The interface of all resource classes, and helpers for finding agent files."""
 
 import os
 from collections.abc import Iterator
@@ -13,7 +13,7 @@ _READ_BYTES = 64 * 1024
 
 
 class AgentNotFound(LookupError):
-    """No such agent is installed, or it can't be executed; the text says where it was looked for."""
+    """The agent is not installed or cannot be executed. The message lists the locations searched."""
 
     def __init__(self, agent: AgentName, reason: str, exit_code: OcfExit = OcfExit.NOT_INSTALLED) -> None:
         super().__init__(f"{agent}: {reason}")
@@ -24,64 +24,64 @@ class AgentNotFound(LookupError):
 
 @dataclass(frozen=True, slots=True)
 class Launch:
-    """How to run one operation."""
+    """The command, environment and input with which to run one operation."""
 
     argv: tuple[str, ...]
     environment: dict[str, str]
     module: str = ""
-    """Our module to run in a warm process; empty: execute argv[0]."""
+    """The built-in Python module to run in a warm process. If empty, `argv[0]` is executed."""
     standard_input: bytes = b""
     standard: str = ""
-    """The class whose exit codes it speaks, where that is not the one that was ordered."""
+    """The resource class whose exit codes apply, if it differs from the requested class."""
     home: str = ""
-    """With it the module's `serve` has a process of its own, which may stay for later calls with the same home."""
+    """If set, the module's `serve` runs in a dedicated process, which later calls with the same key can reuse."""
 
 
 @dataclass(frozen=True, slots=True)
 class ImmediateResult:
-    """An operation that needs no process."""
+    """The result of an operation that needs no process."""
 
     exit_code: int
     output: str = ""
 
 
 class AgentClass(Protocol):
-    """One class of agents. Files are read each time, because agents come and go with packages."""
+    """A resource class, such as ocf or lsb. Nothing is cached, because packages can add and remove agents."""
 
     def find(self, provider: str, /) -> Iterator[AgentName]:
-        """Give the agents that are installed, in any order, and perhaps twice; at least those of a provider."""
+        """Yield the installed agents, including at least those of `provider`, in any order and possibly repeated."""
 
     def prepare(self, operation: Operation) -> Launch | ImmediateResult:
-        """How to run it, or its answer; `meta-data` included. Raises AgentNotFound."""
+        """Return the command for an operation, or its result if no process is needed. May raise `AgentNotFound`."""
 
 
 def paths(variable: str | None) -> list[Path]:
-    """The directories that an environment variable names, with colons between them."""
+    """Split a colon-separated list of directories."""
     return [Path(part) for part in (variable or "").split(":") if part]
 
 
 def is_name(text: str) -> bool:
-    """Whether this may be the name of an agent's file."""
-    fits = 0 < len(text.encode(errors="replace")) <= _NAME_BYTES_MAX  # for a longer one `Path.is_file` raises
+    """Return whether `text` is a safe file name for an agent."""
+    fits = 0 < len(text.encode(errors="replace")) <= _NAME_BYTES_MAX  # `Path.is_file` raises for longer names.
     return fits and "/" not in text and not text.startswith(".") and "\0" not in text
 
 
 def executable(agent: AgentName, path: Path) -> str:
-    """The file of an agent, which has to be executable. Raises AgentNotFound."""
+    """Return an agent's path as a string. Raise `AgentNotFound` if the file is not executable."""
     if not os.access(path, os.X_OK):
         raise AgentNotFound(agent, f"{path} may not be executed", OcfExit.PERMISSION)
     return str(path)
 
 
 def executables(directory: Path) -> list[str]:
-    """Names of the agents in a directory, sorted; none where it can't be read."""
+    """Return the sorted names of the executable files in a directory, or an empty list if it is unreadable."""
     return [
         each.name for each in entries(directory) if is_name(each.name) and each.is_file() and os.access(each, os.X_OK)
     ]
 
 
 def entries(directory: Path) -> list[Path]:
-    """What is in a directory, sorted; nothing where it can't be read."""
+    """Return the sorted entries of a directory, or an empty list if it is unreadable."""
     try:
         return sorted(directory.iterdir())
     except OSError:
@@ -89,7 +89,7 @@ def entries(directory: Path) -> list[Path]:
 
 
 def read_text(path: Path) -> str:
-    """The beginning of a file, empty where it can't be read."""
+    """Return the beginning of a text file, or an empty string if it is unreadable."""
     try:
         with path.open(encoding="utf-8", errors="replace") as file:
             return file.read(_READ_BYTES)

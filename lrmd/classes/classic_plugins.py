@@ -1,8 +1,7 @@
-"""Plugins of the classic stack (`external/ipmi`, `apcmaster`), which Debian's package cluster-glue brings with the
-command `stonith` that runs them.
+"""Runs the legacy STONITH plugins of cluster-glue (`external/ipmi`, `apcmaster`) as fence agents.
 
-They become fence agents here: the command gets the parameters by its environment, where no other user sees them, and
-what a plugin says of itself is put into the words of fence agents.
+The `stonith` command runs the plugin. Parameters are passed in its environment, which other users cannot read. The
+plugin's meta-data is converted to the fence agent format.
 """
 
 from __future__ import annotations
@@ -19,11 +18,11 @@ DIRECTORY = _OF_SUSE if _OF_SUSE.is_dir() else Path("/usr/lib/stonith/plugins")
 PACKAGE = "cluster-glue"
 EXTERNAL = "external/"
 _NO_DEVICES = ("external", "rhcs")
-"""Libraries that run scripts: those of `external/`, and fence agents, which need no help."""
+"""Plugin libraries that only wrap external scripts or fence agents, and are not devices themselves."""
 _ASKS = {"monitor": "-S", "status": "-S", "list": "-l"}
 _SWITCHES = {"reboot": "reset", "reset": "reset", "off": "off", "poweroff": "off", "on": "on", "poweron": "on"}
 _TELLS_WHY = {"HA_LOGD": "no", "HA_LOGFILE": "/dev/stderr"}
-"""Plugins tell the log alone what is wrong, unless it is a file."""
+"""Plugins report errors only to their log, so direct the log to standard error."""
 _PLUG = (
     '<parameter name="plug" unique="0" required="0"><content type="string"/>'
     '<shortdesc lang="en">The node that is meant: the cluster gives it</shortdesc></parameter>'
@@ -39,16 +38,16 @@ _DESCRIBE = (
 
 
 class ClassicPlugins:
-    """Finds them by their files, so that nothing has to be run for that."""
+    """Finds legacy STONITH plugins by their files, without running any command, and builds their command lines."""
 
     def __init__(self, base: Mapping[str, str], commands: list[Path], directory: Path = DIRECTORY) -> None:
-        """`base`: the environment of every agent; `commands`: where `stonith` may be."""
+        """`base` is the common agent environment. `commands` lists the directories to search for `stonith`."""
         self._base = base
         self._commands = commands
         self._directory = directory
 
     def find(self) -> Iterator[AgentName]:
-        """Give all that are installed."""
+        """Yield the installed plugins."""
         for name in executables(self._directory / "external"):
             yield AgentName("stonith", "", EXTERNAL + name)
         for file in entries(self._directory / "stonith2"):
@@ -56,7 +55,7 @@ class ClassicPlugins:
                 yield AgentName("stonith", "", file.stem)
 
     def prepare(self, operation: Operation, action: str) -> Launch | ImmediateResult:
-        """How to have one do what fence agents call `action`. Raises AgentNotFound."""
+        """Return the plugin command for a fence agent action, or an error result. May raise `AgentNotFound`."""
         agent, parameters = operation.agent, device_parameters(operation.parameters)
         command = self._command(agent)
         if action == "metadata":

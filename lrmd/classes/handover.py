@@ -1,7 +1,7 @@
-"""Whether an init script hands its service to systemd, in place of doing what it says.
+"""Detects init scripts that redirect their actions to systemd.
 
-The libraries that such scripts read do that, before the script has looked at its action. What they pass on is no word
-on the service: a unit may be active with nothing left of it, and for a masked one Debian's ends with success.
+The shell libraries that such scripts source redirect before the script's own code runs. The resulting exit code is
+unreliable: a unit can be active without any process, and Debian's library reports success for a masked unit.
 
 Sources: Debian's /lib/lsb/init-functions.d/40-systemd, Red Hat's /etc/rc.d/init.d/functions, SUSE's /etc/rc.status.
 """
@@ -14,18 +14,18 @@ from typing import NamedTuple
 from lrmd.classes.agent_class import read_text
 
 INIT_D = (Path("/etc/init.d"), Path("/etc/rc.d/init.d"))
-"""Only scripts that lie here are handed over, by whatever link they are called."""
+"""Only scripts in these directories are redirected, even when called through a link."""
 
 
 class InitFunctions(NamedTuple):
-    """Shell functions that hand a script's service over."""
+    """A shell library that redirects init scripts to systemd."""
 
     read_as: str
-    """A pattern for its names in scripts."""
+    """A regular expression for the paths by which scripts source the library."""
     file: Path
-    """What does it, on a machine where it is done."""
+    """The file that implements the redirection."""
     unless: str
-    """The variable that keeps it from doing so."""
+    """The environment variable that disables the redirection."""
 
 
 LIBRARIES = (
@@ -38,26 +38,26 @@ LIBRARIES = (
     InitFunctions(r"/etc/rc\.status\b", Path("/etc/rc.status"), "SYSTEMD_NO_WRAP"),
 )
 BY_ITSELF = {each.unless: "1" for each in LIBRARIES}
-"""The environment in which a script does what it says."""
+"""Environment variables that make a script run its own code instead of redirecting."""
 DESPITE_MASK = {**BY_ITSELF, "SYSTEMD_OFFLINE": "1"}
-"""The same where its unit is masked: systemctl does not tell it so."""
+"""The same variables for a masked unit, which also hide the mask from the script."""
 
 _COMMENT = re.compile(r"^\s*#(?!!).*$", re.MULTILINE)
 _READS = re.compile(r"""(?:^|[\s;&|])(?:\.|source)\s+["']?(/[\w./+-]+)""")
 _DEPTH = 2
-"""How far files are followed that a script reads."""
+"""The depth to which sourced files are followed."""
 
 
 class Handover(NamedTuple):
-    """What a script has to do with systemd."""
+    """Describes whether an init script consults systemd and whether it redirects to it."""
 
     asks: bool
-    """It reads one of the libraries, and so does nothing where its unit is masked."""
+    """Whether the script sources one of the libraries, and so does nothing if its unit is masked."""
     hands_over: bool
 
 
 def handover(script: Path, environment: Mapping[str, str]) -> Handover:
-    """Tell it from the script's text, for a machine that systemd runs. Nothing is run."""
+    """Determine from a script's text whether it redirects on a systemd host. The script is not run."""
     text = _with_what_it_reads(script, _DEPTH)
     library = next((each for each in LIBRARIES if re.search(each.read_as, text) and each.file.exists()), None)
     if library is None:
@@ -67,7 +67,7 @@ def handover(script: Path, environment: Mapping[str, str]) -> Handover:
 
 
 def unit_of(script: str) -> str:
-    """The unit that goes with a script of this name."""
+    """Return the name of the unit that corresponds to an init script."""
     return f"{script.removesuffix('.sh')}.service"
 
 

@@ -1,4 +1,4 @@
-"""Class heartbeat: scripts of Heartbeat version 1, in resource.d of the configuration directory, then as lsb."""
+"""The heartbeat class: Heartbeat version 1 scripts, found in resource.d or else among the init scripts."""
 
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -10,16 +10,15 @@ from lrmd.messages import AgentName, Operation
 
 
 class HeartbeatClass(Scripts):
-    """Scripts that are called with their parameters, named 1, 2 …, and the action."""
+    """Heartbeat version 1 scripts, whose arguments are the parameters named 1, 2 and so on, then the action."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str], configuration: Path) -> None:
-        """`base`: the environment of every agent; `environ`: our own."""
+        """`base` is the common agent environment, and `environ` is the executor's own."""
         super().__init__([configuration / "resource.d", *init_directories(environ)], base, environ)
 
     def find(self, _provider: str = "") -> Iterator[AgentName]:
-        """Give those that are no init scripts."""
+        """Yield the scripts in resource.d."""
         yield from (AgentName("heartbeat", "", each) for each in executables(self._directories[0]))
 
     def prepare(self, operation: Operation) -> Launch | ImmediateResult:
-        """How to run it, or its answer. Raises AgentNotFound."""
         return self.run(operation, positional_arguments(operation.parameters))

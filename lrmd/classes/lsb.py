@@ -23,19 +23,19 @@ LSB_VARIABLE = "PACEKEEPER_LSB_DIRS"
 BUS = Path("/run/dbus/system_bus_socket")
 
 _OF_UNITS = {"start": "start", "stop": "stop", "status": "monitor"}
-"""What a script's actions are called for its unit."""
+"""Maps init script actions to the corresponding unit operations."""
 
 
 def init_directories(environ: Mapping[str, str]) -> list[Path]:
-    """Where init scripts are; the first place that has one wins."""
+    """Return the directories to search for init scripts, in order of precedence."""
     return [*paths(environ.get(LSB_VARIABLE)), Path("/etc/init.d")]
 
 
 class Scripts:
-    """The scripts of some directories. One that hands its service to systemd is run as that unit."""
+    """The init-style scripts in a list of directories. A script that redirects to systemd is run as its unit."""
 
     def __init__(self, directories: Sequence[Path], base: Mapping[str, str], environ: Mapping[str, str]) -> None:
-        """`base`: the environment of every agent; `environ`: our own."""
+        """`base` is the common agent environment, and `environ` is the executor's own."""
         self._directories = directories
         self._base = base
         self._units = SystemdClass(base, environ)
@@ -45,22 +45,25 @@ class Scripts:
         return self._script(name) is not None
 
     def hands_over(self, name: str) -> bool:
-        """Whether there is a script of this name that has systemd run its service."""
+        """Return whether the named script exists and redirects to systemd."""
         return self._handover(self._script(name)).hands_over
 
     def has_own_unit(self, name: str) -> bool:
-        """Whether a script hands over to a unit that is not made of it, and so needs no `status` to be monitored."""
+        """Return whether a script redirects to a native unit, which can be monitored without the script's `status`."""
         unit = self._units.file(unit_of(name))
         return unit is not None and not unit.parent.name.startswith(GENERATED) and self.hands_over(name)
 
     def run(self, operation: Operation, arguments: Sequence[str] = ()) -> Launch | ImmediateResult:
-        """How to run an operation; the script is called with `arguments` and the action. Raises AgentNotFound."""
+        """Return the command or immediate result for an operation. May raise `AgentNotFound`.
+
+        The script receives `arguments` followed by the action.
+        """
         agent = operation.agent
         path, unit = self._script(agent.type), unit_of(agent.type)
         action = "status" if operation.action == "monitor" else operation.action
         if path is None:
             if action in ("stop", "status") and is_name(unit) and (drop_in.is_there(unit) or drop_in.noted(unit)):
-                return self._units.launch(_OF_UNITS[action], unit)  # an update has taken the script of what runs
+                return self._units.launch(_OF_UNITS[action], unit)  # An update removed the running service's script.
             raise AgentNotFound(agent, f"not found in {', '.join(str(each) for each in self._directories)}")
         if action == "meta-data":
             return ImmediateResult(OcfExit.OK, metadata(agent.type, read_text(path), agent.standard))
@@ -68,9 +71,9 @@ class Scripts:
             return ImmediateResult(OcfExit.UNIMPLEMENTED)
         script, found = executable(agent, path), self._handover(path)
         if found.asks and self._units.is_masked_by_package(unit):
-            # Debian's nfs-common, which stands in many a haresources: its group has to run without it.
+            # An example is Debian's nfs-common, which many haresources files list. Its group must still run.
             return ImmediateResult(OcfExit.UNIMPLEMENTED if action == "status" else OcfExit.OK)
-        hands_over = found.hands_over and not arguments  # the libraries take the first argument for the action
+        hands_over = found.hands_over and not arguments  # The libraries treat the first argument as the action.
         if hands_over and action in _OF_UNITS and has_bus():
             return self._units.launch(_OF_UNITS[action], unit, script)
         environment = dict(self._base)
@@ -93,28 +96,27 @@ class Scripts:
 
 
 class LsbClass(Scripts):
-    """Scripts that know no parameters, and are called with the action."""
+    """LSB init scripts, which take the action as their only argument and have no parameters."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
-        """`base`: the environment of every agent; `environ`: our own."""
+        """`base` is the common agent environment, and `environ` is the executor's own."""
         super().__init__(init_directories(environ), base, environ)
 
     def find(self, _provider: str = "") -> Iterator[AgentName]:
-        """Give all scripts."""
+        """Yield all init scripts."""
         for directory in self._directories:
             yield from (AgentName("lsb", "", each) for each in executables(directory))
 
     def prepare(self, operation: Operation) -> Launch | ImmediateResult:
-        """How to run it, or its answer. Raises AgentNotFound."""
         return self.run(operation)
 
 
 def has_bus() -> bool:
-    """Whether this node has a system bus. Scripts reach systemd without one."""
+    """Return whether this node has a D-Bus system bus. Init scripts can reach systemd without one."""
     return BUS.exists()
 
 
-# Meta-data of scripts that have none: made from the comment header that the LSB prescribes, or from nothing.
+# Scripts have no meta-data, so it is generated from their LSB comment header, if any.
 
 
 _BEGIN = "### BEGIN INIT INFO"
@@ -133,7 +135,7 @@ _ACTIONS = """\
 
 
 def read_header(script: str) -> dict[str, str]:
-    """Keywords of the header (`Provides`, `Short-Description`, …) to their values; continued lines are joined."""
+    """Parse a script's LSB header into a dictionary of keywords, joining continuation lines."""
     values: dict[str, str] = {}
     keyword = ""
     inside = False

@@ -1,9 +1,9 @@
-"""Class ocf: `<OCF_ROOT>/resource.d/<provider>/<type>`, then the agents that are shipped.
+"""The ocf class: agents in `<OCF_ROOT>/resource.d/<provider>/<type>`, with the built-in agents as fallback.
 
-Each of those is there under the provider of its namesake and under `pacekeeper`. So a configuration with
-ocf:heartbeat:IPaddr2 works where no other package is installed, and an administrator's installed agent is never
-replaced unseen; PACEKEEPER_PREFER_SHIPPED=1 turns the two around. Lists have them under their namesake's provider
-alone: pcs takes a short name only where one agent has it.
+A built-in agent is available under the provider `pacekeeper` and under the provider of the upstream agent with the same
+name. ocf:heartbeat:IPaddr2 therefore works without other packages, but never silently replaces an installed agent.
+PACEKEEPER_PREFER_SHIPPED=1 reverses this precedence. Listings show only the upstream provider, because pcs accepts a
+short name only if it is unique.
 """
 
 from collections.abc import Iterator, Mapping
@@ -22,13 +22,13 @@ class OcfClass:
     """OCF agents: parameters in the environment, the action as the argument."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
-        """`base`: the environment of every agent; `environ`: our own."""
+        """`base` is the common agent environment, and `environ` is the executor's own."""
         self._base = base
         self._root = environ.get("OCF_ROOT") or DEFAULT_OCF_ROOT
         self._prefer_shipped = environ.get(PREFER_SHIPPED_VARIABLE, "") not in ("", "0")
 
     def find(self, provider: str) -> Iterator[AgentName]:
-        """Give the agents of all providers but `pacekeeper`, which is given if it is asked for."""
+        """Yield all OCF agents. The provider `pacekeeper` is listed only if it is requested."""
         for directory in entries(Path(self._root) / "resource.d"):
             if directory.is_dir() and not directory.name.startswith("."):
                 yield from (AgentName("ocf", directory.name, each) for each in executables(directory))
@@ -36,7 +36,6 @@ class OcfClass:
         yield from (AgentName("ocf", OWN_PROVIDER if is_ours else of, own) for own, of in PROVIDERS.items())
 
     def prepare(self, operation: Operation) -> Launch:
-        """How to run it. Raises AgentNotFound."""
         agent = operation.agent
         shipped = agent.type in PROVIDERS and agent.provider in (OWN_PROVIDER, PROVIDERS[agent.type])
         path = Path(self._root, "resource.d", agent.provider, agent.type)
@@ -48,7 +47,7 @@ class OcfClass:
         return self.in_file(path, operation)
 
     def in_file(self, path: Path, operation: Operation) -> Launch:
-        """How to run an agent that lies in this file, installed or not. Raises AgentNotFound."""
+        """Return the command for the agent at `path`. Raise `AgentNotFound` if it is not executable."""
         return Launch((executable(operation.agent, path), operation.action), self._environment(operation))
 
     def _environment(self, operation: Operation) -> dict[str, str]:

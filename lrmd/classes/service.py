@@ -15,26 +15,24 @@ from lrmd.systemd import drop_in
 
 
 class ServiceClass:
-    """An alias, looked up for each operation."""
+    """The `service` class, which resolves to lsb or systemd for each operation."""
 
     def __init__(self, lsb: LsbClass, systemd: SystemdClass) -> None:
-        """Take the two classes that it stands for."""
         self._lsb = lsb
         self._systemd = systemd
 
     def find(self, _provider: str = "") -> Iterator[AgentName]:
-        """Give all names that one of the two classes has."""
+        """Yield all init scripts and systemd units."""
         for each in (self._lsb, self._systemd):
             yield from (AgentName("service", "", found.type) for found in each.find())
 
     def prepare(self, operation: Operation) -> Launch | ImmediateResult:
-        """How to run it, or its answer. Raises AgentNotFound."""
         standard, found = self._resolve(operation.agent)
         agent = msgspec.structs.replace(operation.agent, standard=standard)
         return found.prepare(msgspec.structs.replace(operation, agent=agent))
 
     def _resolve(self, agent: AgentName) -> tuple[str, AgentClass]:
-        """What was started as a unit is one until it is stopped, whatever files have come or gone since."""
+        """Choose lsb or systemd. A resource started as a unit remains one until it stops, even if files change."""
         runs_as_unit = drop_in.is_there(unit := unit_name(agent.type)) or bool(drop_in.noted(unit))
         if self._lsb.hands_over(agent.type) if runs_as_unit else self._lsb.has(agent.type):
             return "lsb", self._lsb

@@ -1,5 +1,7 @@
-"""Class stonith: fence agents (`fence_*`) in the directories of PACEKEEPER_FENCE_DIRS, then /usr/sbin and /sbin; any
-other type is a plugin of the classic stack (`classic_plugins`)."""
+"""The stonith class: fence agents (`fence_*`) in PACEKEEPER_FENCE_DIRS, /usr/sbin or /sbin.
+
+Any other type is a legacy STONITH plugin (see `lrmd.classes.classic_plugins`).
+"""
 
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -15,23 +17,22 @@ _ACTIONS = {"start": "monitor", "meta-data": "metadata"}
 
 
 class StonithClass:
-    """Programs that read the action and the options from their standard input."""
+    """Fence agents, which read the action and the options from standard input."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
-        """`base`: the environment of every agent; `environ`: our own."""
+        """`base` is the common agent environment, and `environ` is the executor's own."""
         self._base = base
         self._directories = [*paths(environ.get(FENCE_VARIABLE)), Path("/usr/sbin"), Path("/sbin")]
         self._classic = ClassicPlugins(base, self._directories)
 
     def find(self, _provider: str = "") -> Iterator[AgentName]:
-        """Give all fence agents and plugins."""
+        """Yield all fence agents and legacy plugins."""
         names = (each for directory in self._directories for each in executables(directory))
         yield from (AgentName("stonith", "", each) for each in names if each.startswith(_PREFIX))
         yield from self._classic.find()
         yield AgentName("stonith", "", _WATCHDOG)
 
     def prepare(self, operation: Operation) -> Launch | ImmediateResult:
-        """How to run it, or its answer. Raises AgentNotFound."""
         agent = operation.agent
         if agent.type == _WATCHDOG:
             return _watchdog_answer(operation)
@@ -51,9 +52,9 @@ class StonithClass:
         return Launch((executable(agent, found[0]),), dict(self._base), standard_input=given)
 
 
-# The device that stands for the nodes' own watchdogs: it names nodes, and nobody ever has it switch anything.
+# fence_watchdog is a pseudo-device that only lists the nodes that use watchdog fencing.
 #
-# It answers here, since there is nothing to talk to. Whether nodes reset themselves is the fencer's business
+# There is no device to contact, so its operations are answered here. The fencer decides when a node has reset itself
 # (`stonith.own_resets`).
 
 
@@ -70,7 +71,7 @@ _HARMLESS = ("start", "stop", "monitor", "validate-all")
 
 
 def _watchdog_answer(operation: Operation) -> ImmediateResult:
-    """What it says to an operation."""
+    """Return the result of an operation on the fence_watchdog pseudo-device."""
     if operation.action in ("metadata", "meta-data"):
         return ImmediateResult(OcfExit.OK, _WATCHDOG_METADATA)
     if operation.action in _HARMLESS:

@@ -1,7 +1,7 @@
-"""Class systemd: units of every kind, by their names; without a kind, a service is meant.
+"""The systemd class: units of any type. A name without a suffix means a service.
 
-They are looked for in files, as systemd.unit(5) names the directories, so that they can be listed and described where
-systemd does not run or may not be asked. To run one is the business of `lrmd.systemd`.
+Units are found by their files in the directories of systemd.unit(5), so they can be listed and described without access
+to systemd. `lrmd.systemd` runs their operations.
 """
 
 from collections.abc import Iterator, Mapping
@@ -13,16 +13,16 @@ from lrmd.messages import AgentName, OcfExit, Operation
 from lrmd.systemd import drop_in
 
 PATH_VARIABLE = "SYSTEMD_UNIT_PATH"
-"""systemd's own: it replaces the usual directories, or goes before them if it ends in a colon."""
+"""systemd's own variable. It replaces the default directories, or precedes them if it ends with a colon."""
 GENERATED = "generator"
-"""How the names of directories begin in which programs of systemd write at each boot, and nobody else."""
+"""The name prefix of the directories that systemd's generators write at each boot."""
 
 _USUAL = (
     "/etc/systemd/system.control", "/run/systemd/system.control", "/run/systemd/transient",
     "/run/systemd/generator.early", "/etc/systemd/system", "/run/systemd/system", "/run/systemd/generator",
     "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system", "/run/systemd/generator.late",
 )  # fmt: skip
-"""The first that has a unit wins."""
+"""The default unit directories, in order of precedence."""
 _LISTED = (".service", ".socket", ".target", ".mount", ".automount", ".timer", ".path")
 _KINDS = (*_LISTED, ".swap", ".slice", ".scope", ".device")
 _OF_PACKAGES = "lib/systemd/system"
@@ -46,21 +46,21 @@ _METADATA = """\
   </actions>
 </resource-agent>
 """
-"""systemd itself gives a service 90 seconds to start or stop."""
+"""The timeouts exceed systemd's own default of 90 seconds for a start or stop."""
 
 
 class SystemdClass:
-    """Units, which know no parameters."""
+    """systemd units as cluster resources. They have no parameters."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
-        """`base`: the environment of every agent; `environ`: our own."""
+        """`base` is the common agent environment, and `environ` is the executor's own."""
         self._base = base
         given = environ.get(PATH_VARIABLE, "")
         usual = [Path(each) for each in _USUAL] if not given or given.endswith(":") else []
         self.directories = [*paths(given), *usual]
 
     def find(self, _provider: str = "") -> Iterator[AgentName]:
-        """Give the units that can be started; services without their kind, templates with nothing behind the @."""
+        """Yield the units that can be started. Services have no suffix, and templates end with `@`."""
         seen: set[str] = set()
         for directory in self.directories:
             for path in entries(directory):
@@ -73,17 +73,15 @@ class SystemdClass:
         return self.file(unit_name(name)) is not None
 
     def is_masked(self, name: str) -> bool:
-        """Whether the unit of this name is kept from starting."""
         path = self.file(unit_name(name))
         return path is not None and _is_masked(path)
 
     def is_masked_by_package(self, name: str) -> bool:
-        """Whether a package has done that, which says so that its init script has nothing to do beside systemd."""
+        """Return whether a package masks the unit, which means that its init script is not needed under systemd."""
         path = self.file(unit_name(name))
         return path is not None and _is_masked(path) and path.parent.match(_OF_PACKAGES)
 
     def prepare(self, operation: Operation) -> Launch | ImmediateResult:
-        """How to run it, or its answer. Raises AgentNotFound."""
         agent, action = operation.agent, "monitor" if operation.action == "status" else operation.action
         unit = unit_name(agent.type)
         if action == "meta-data":
@@ -94,12 +92,12 @@ class SystemdClass:
             raise AgentNotFound(agent, "this is not the name of a unit")
         if not drop_in.UNITS.is_dir():  # the test of sd_booted(3)
             if action == "stop":
-                return ImmediateResult(OcfExit.OK)  # none of its units runs
+                return ImmediateResult(OcfExit.OK)  # Without systemd, no unit can be running.
             raise AgentNotFound(agent, f"systemd does not run on this node, where process 1 is {_process_1()}")
         return self.launch(action, unit)
 
     def launch(self, action: str, unit: str, *script: str) -> Launch:
-        """How to start, stop or monitor a unit, with the init script that it stands for if there is one."""
+        """Return the command that starts, stops or monitors a unit, with its init script if it has one."""
         return Launch((_MODULE, action, unit, *script), dict(self._base), module=_MODULE, standard="systemd")
 
     def _metadata(self, agent: AgentName, unit: str) -> str:
@@ -112,7 +110,7 @@ class SystemdClass:
         return _METADATA.format(name=in_quotes(agent.type), long=in_text(said), short=in_text(f"systemd unit {unit}"))
 
     def file(self, unit: str) -> Path | None:
-        """The unit's own file, or that of its template."""
+        """Return the path of a unit's file or of its template, or None."""
         before, at, instance = unit.partition("@")
         names = [unit, f"{before}@{Path(instance).suffix}"] if at else [unit]
         found = (each / name for name in names if is_name(name) for each in self.directories)
@@ -120,7 +118,7 @@ class SystemdClass:
 
 
 def unit_name(name: str) -> str:
-    """The complete name of a unit."""
+    """Return a unit's full name, appending `.service` if it has no type suffix."""
     return name if name.endswith(_KINDS) else f"{name}.service"
 
 

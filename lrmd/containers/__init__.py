@@ -1,6 +1,7 @@
-"""Agents in the containers of bundles, run by the host's executor.
+"""Runs resource agents inside the containers of bundles, from the host's executor.
 
-`hosted` is what the executor's shell uses. `entering` starts the agent, as a neighbour of the `first_process`, with its
-`confinement` and `call_filters`; `first_step` and `read_only_python` keep the host out of reach meanwhile.
-`directory` is what the container has mounted, and `tool_calls` answers the tools in there.
+The daemon uses `lrmd.containers.hosted`. `lrmd.containers.entering` starts an agent with the same confinement and
+seccomp filters as the container's init process. `lrmd.containers.first_step` and `lrmd.containers.read_only_python`
+protect the host meanwhile. `lrmd.containers.tool_calls` serves the cluster tools in the container, through the mount
+that `lrmd.containers.directory` provides.
 """

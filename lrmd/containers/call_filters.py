@@ -1,7 +1,7 @@
-"""The filters of system calls (seccomp) of a container's first process.
+"""Reads the seccomp filters of a container's init process, and installs them for agents.
 
-The kernel shows them only to a debugger that has stopped the process. That takes an instant, and is done once in a
-container's life: a file keeps them.
+The kernel reveals filters only to a tracer that has stopped the process. The result is cached in a file, so each
+container is stopped only once, briefly.
 
 Source: ptrace(2) on PTRACE_SECCOMP_GET_FILTER, seccomp(2).
 """
@@ -35,34 +35,35 @@ class _Program(ctypes.Structure):
 
 
 def of(first: FirstProcess, kept: Path) -> list[bytes]:
-    """The oldest first; none where this host shows them to nobody. Raises OSError.
+    """Return the init process's seccomp filters, oldest first, using the cache file `kept`.
 
-    What the container can bring about, as a debugger of its own, is an error and never a way around them.
+    The list is empty if the host does not allow reading filters. Any failure that the container itself can cause, such
+    as by attaching its own tracer, raises `OSError` so that it cannot bypass the filters.
     """
     if first.status().get("Seccomp") != [str(_MODE_FILTER)] or _is_barred():
         return []
     with open(os.open(kept, os.O_RDWR | os.O_CREAT, 0o600), "r+b", buffering=0) as file:
-        fcntl.flock(file, fcntl.LOCK_EX)  # a process has one debugger at a time
+        fcntl.flock(file, fcntl.LOCK_EX)  # A process can have only one tracer.
         with contextlib.suppress(msgspec.DecodeError):
             identity, filters = msgspec.msgpack.decode(file.read(), type=tuple[str, list[bytes]])
             if identity == first.identity:
                 return filters
         filters = _read(first)
-        with contextlib.suppress(OSError):  # then they are read again
+        with contextlib.suppress(OSError):  # Without the cache, the filters are read again.
             file.truncate(0)
             os.pwrite(file.fileno(), msgspec.msgpack.encode((first.identity, filters)), 0)
         return filters
 
 
 def install(filters: Sequence[bytes]) -> None:
-    """For this process and all that it starts. Raises OSError."""
+    """Install seccomp filters for this process and its descendants. Raise `OSError` on failure."""
     for instructions in filters:
         program = _Program(len(instructions) // _INSTRUCTION_BYTES, instructions)
         _checked("seccomp", _libc.prctl(_SET_SECCOMP, _MODE_FILTER, ctypes.byref(program), 0, 0))
 
 
 def _is_barred() -> bool:
-    """Who has a filter is shown none, and Yama can forbid all debuggers."""
+    """Return whether filters cannot be read because this process has one itself or Yama disables ptrace."""
     scope = Path("/proc/sys/kernel/yama/ptrace_scope")
     is_filtered = _libc.prctl(_GET_SECCOMP, 0, None, 0, 0) != 0
     return is_filtered or (scope.exists() and scope.read_text().strip() == _NO_DEBUGGERS)
@@ -70,7 +71,7 @@ def _is_barred() -> bool:
 
 def _read(first: FirstProcess) -> list[bytes]:
     if _libc.ptrace(_SEIZE, first.pid, None, None) < 0:
-        if ctypes.get_errno() == errno.EACCES:  # by the policy of SELinux or AppArmor
+        if ctypes.get_errno() == errno.EACCES:  # Denied by SELinux or AppArmor.
             return []
         raise OSError(f"its first process can't be asked for its seccomp filter: {os.strerror(ctypes.get_errno())}")
     _checked("ptrace", _libc.ptrace(_INTERRUPT, first.pid, None, None))
@@ -88,7 +89,7 @@ def _of_stopped(pid: int) -> list[bytes]:
     for number in count():
         length = _libc.ptrace(_GET_FILTER, pid, number, room)
         if length < 0 and ctypes.get_errno() in (errno.ENOENT, errno.EINVAL, errno.EIO):
-            break  # that was the last one, or the kernel was built without this request
+            break  # There are no more filters, or the kernel does not support this request.
         filters.append(room.raw[: _checked("ptrace", length) * _INSTRUCTION_BYTES])
     return filters
 

@@ -1,4 +1,4 @@
-"""Confines this process as the first process of a container is: control groups, limits, label, namespaces, rights.
+"""Applies the cgroups, limits, security label, namespaces and credentials of a container's init to this process.
 
 Source: setns(2), capabilities(7), cgroups(7), proc_pid_attr(5).
 """
@@ -14,7 +14,7 @@ from lrmd.containers import call_filters
 from lrmd.containers.first_process import FirstProcess
 
 _SPACES = ("cgroup", "ipc", "uts", "net", "pid", "time", "mnt", "user")
-"""In this order: in the last one there is no right to enter the others."""
+"""The namespaces in order of entry. The user namespace is last, because it removes the right to enter the others."""
 _LIMITS = range(16)
 _SET_DUMPABLE, _SET_KEEPCAPS, _CAPBSET_DROP, _SET_NO_NEW_PRIVS, _CAP_AMBIENT = 4, 8, 24, 38, 47
 _AMBIENT_RAISE = 2
@@ -25,13 +25,16 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def owner(first: FirstProcess) -> tuple[int, int]:
-    """Its user and group, as this process numbers them. Raises OSError."""
+    """Return the effective uid and gid of the container's init process, as seen from this process's namespace."""
     status = first.status()
     return int(status["Uid"][1]), int(status["Gid"][1])
 
 
 def take_over(first: FirstProcess, filters: Sequence[bytes]) -> None:
-    """Children that are forked afterwards are in the container, and never had more rights than it. Raises OSError."""
+    """Confine this process like the container's init. Raise `OSError` on failure.
+
+    Children forked afterwards are inside the container and never have more privileges than its init.
+    """
     others = (name for name in _SPACES if not first.shares(name))
     spaces = {name: os.open(f"ns/{name}", os.O_RDONLY, dir_fd=first.files) for name in others}
     if "mnt" not in spaces:
@@ -50,16 +53,20 @@ def take_over(first: FirstProcess, filters: Sequence[bytes]) -> None:
     for descriptor in (root, *spaces.values()):
         os.close(descriptor)
     status = first.status()
-    # As the runtimes do it: filters come last where that takes no capability, so they need not allow the rest.
+    # Like the runtimes, install filters last if that needs no capability. They then need not allow the setup calls.
     is_last = status["NoNewPrivs"] == ["1"]
     call_filters.install(() if is_last else filters)
     _rights(status, last_capability)
-    _control(_SET_DUMPABLE, 0)  # nobody in there looks into a child before it is another program
+    _control(_SET_DUMPABLE, 0)  # Prevent the container from tracing a child before its exec.
     call_filters.install(filters if is_last else ())
 
 
 def control_groups(theirs: str, ours: str, mounts: str) -> Iterator[Path]:
-    """The directories of those that differ, by the texts of /proc/PID/cgroup and mountinfo. Raises OSError."""
+    """Yield the directories of the container's cgroups that differ from this process's.
+
+    The arguments are the contents of both /proc/PID/cgroup files and of mountinfo. Raise `OSError` if a cgroup is not
+    mounted.
+    """
     for line in theirs.splitlines():
         if line in ours.splitlines():
             continue
@@ -75,7 +82,10 @@ def control_groups(theirs: str, ours: str, mounts: str) -> Iterator[Path]:
 
 
 def _limits(first: FirstProcess) -> None:
-    """What the executor may not raise stays lower. Those of another user's process can only be read as text."""
+    """Copy the init process's resource limits and OOM score, skipping any that the executor may not raise.
+
+    The limits of another user's process are available only as text.
+    """
     for kind, line in zip(_LIMITS, first.read("limits").splitlines()[1:], strict=False):
         soft, hard = (resource.RLIM_INFINITY if each == "unlimited" else int(each) for each in line[26:].split()[:2])
         with contextlib.suppress(ValueError, PermissionError):
@@ -85,7 +95,7 @@ def _limits(first: FirstProcess) -> None:
 
 
 def _label(first: FirstProcess) -> None:
-    """That of SELinux or AppArmor, for the next program."""
+    """Apply the init process's SELinux or AppArmor label to the next program that is executed."""
     try:
         ours = Path("/proc/self/attr/current").read_text()
     except OSError:

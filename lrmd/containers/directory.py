@@ -1,7 +1,7 @@
-"""The directory that a host keeps for one container, which has it mounted read-only.
+"""The host directory with tool wrappers and named pipes that each container mounts read-only.
 
-Pipes work on such a mount, and nothing can be put there from inside: so the executor may trust every name in it.
-It is in the state directory, since /run is often mounted `noexec`, and may be emptied while a container goes on.
+Pipes work on a read-only mount, but the container cannot create files there, so the executor can trust every name. The
+directory is in the state directory because /run is often mounted `noexec` and can be emptied while a container runs.
 """
 
 import os
@@ -14,7 +14,7 @@ TOOLS = (
     "attrd_updater", "cibadmin", "crm_attribute", "crm_failcount", "crm_master", "crm_mon", "crm_node", "crm_resource",
 )  # fmt: skip
 VARIABLES = ("OCF_RESOURCE_INSTANCE", "OCF_RESKEY_CRM_meta_container_attribute_target")
-"""All that a tool takes from its caller's environment."""
+"""The only environment variables that are forwarded from the container to a tool."""
 TOOLS_INSIDE = f"{INSIDE}/bin"
 ASK, CALLS, NODE = "ask", "calls", "node"
 
@@ -52,7 +52,7 @@ while read -r nothing <>{INSIDE}/never; do :; done
 
 
 def provide(directory: Path) -> None:
-    """Make what is missing; a container that runs already keeps its mount and its pipes. Raises OSError."""
+    """Create or update a container's directory, preserving the mount and pipes of a running container."""
     directory.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     for place, mode in ((".", 0o755), ("bin", 0o755), ("ocf", 0o755), (CALLS, 0o711)):
         (directory / place).mkdir(exist_ok=True)
@@ -69,5 +69,5 @@ def provide(directory: Path) -> None:
 
 
 def remove(directory: Path) -> None:
-    """The container is gone."""
+    """Delete the directory of a container that no longer exists."""
     shutil.rmtree(directory, ignore_errors=True)

@@ -1,9 +1,9 @@
-"""Runs the actions of OCF agents in a container: a process that enters it once, and stays for the next.
+"""A helper process that enters a container once and then runs OCF agent actions inside it.
 
-It is outside the container's table of processes, as the leader that the executor knows, and waits for its child in
-there. A container that does not run has nothing running in it: that is the result, whatever the agent said.
+The helper stays outside the container's PID namespace, leads the operation's process group, and waits for its child
+inside. If the container has stopped, the result reflects that regardless of the agent's exit code.
 
-Like a warm process it ends after a call that has left something in its group, which a later time-out would kill.
+Like a warm process, the helper exits if a call leaves processes in its group, because a later timeout would kill them.
 """
 
 import contextlib
@@ -26,17 +26,17 @@ from lrmd.containers.first_process import CannotTell, FirstProcess
 from lrmd.messages import OcfExit
 
 _END_S = 1.0
-"""How long the end of a container is awaited once it has begun, so that the executor learns of that first."""
+"""How long to wait for a dying container to exit, so that the executor sees the exit before the result."""
 _WITHOUT_CONTAINER = {"stop": OcfExit.OK, "monitor": OcfExit.NOT_RUNNING, "notify": OcfExit.OK}
 _STATE_DIRECTORIES = ("/run/resource-agents", "/dev/shm/resource-agents")
-"""The second is for a user who may not write to the first."""
+"""Directories for agents' state files. The second is the fallback for unprivileged users."""
 
 
 def serve(worker: socket.socket) -> NoReturn:
-    """Take calls from the worker, whose fork this is.
+    """Run agent calls from the worker in this forked process until it exits.
 
-    Their words: the container, its directory, the note of its first process, that one's identity if the executor
-    knows it, PROVIDER/TYPE, the action.
+    Each call's arguments are the container, its mounted directory, the cache file and identity (if known) of its init
+    process, PROVIDER/TYPE, and the action.
     """
     try:
         process = _Entering(worker)
@@ -50,7 +50,10 @@ def serve(worker: socket.socket) -> NoReturn:
 
 
 class _Entering:
-    """Between calls it holds nothing of the host but its socket, and what tells of the container's end."""
+    """Runs agents in one container.
+
+    Between calls, its only host handles are the worker's socket and those that watch init.
+    """
 
     def __init__(self, worker: socket.socket) -> None:
         self._worker = worker
@@ -67,9 +70,9 @@ class _Entering:
         self._poller.register(worker, select.POLLIN)
 
     def take_call(self) -> None:
-        """Wait for one and carry it out. The last one's result is the exit code of this process."""
+        """Wait for one call and run it. The result of the last call is reported as this process's exit status."""
         if any(descriptor != self._worker.fileno() for descriptor, _ in self._poller.poll()):
-            self._worker.shutdown(socket.SHUT_RD)  # the container has ended; a call that is on its way is answered
+            self._worker.shutdown(socket.SHUT_RD)  # The container has exited. Still answer a call in transit.
         _, descriptors = warm_process.receive(self._worker, 1)
         if not descriptors:
             os._exit(OcfExit.GENERIC)
@@ -77,7 +80,7 @@ class _Entering:
         status = self._perform(wanted)
         self._calls_left -= 1
         if signal.SIGTERM in signal.sigpending():
-            _end_as(status)  # once let through it would end this process, and that could be told before the result
+            _end_as(status)  # Unblocking SIGTERM would kill this process, possibly before the result is reported.
         if not (self._is_shielded and self._calls_left and os.WIFEXITED(status) and self._is_alone()):
             _end_as(status)
         self._worker.send(bytes((os.WEXITSTATUS(status),)))
@@ -86,7 +89,7 @@ class _Entering:
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
 
     def _perform(self, wanted: AgentCommand) -> int:
-        """The agent's wait status."""
+        """Run an agent in the container and return its wait status. Exit with an OCF code if that is impossible."""
         container, directory, note, identity, agent, action = wanted.argv
         is_inside = self._first is not None
         try:
@@ -112,23 +115,23 @@ class _Entering:
         return _end(code, f"the container {container} does not run" if code else "")
 
     def _enter(self, first: FirstProcess, directory: Path, note: Path, identity: str) -> None:
-        """Raises OSError."""
+        """Adopt the container's environment and confinement. Raise `OSError` on failure."""
         self._environment = _environment(first)
-        with contextlib.suppress(FileNotFoundError):  # somebody else has started this container
+        with contextlib.suppress(FileNotFoundError):  # The container was started outside the cluster.
             os.chown(directory / ASK, *confinement.owner(first))
         filters = call_filters.of(first, note.with_name(f"{note.name}@filters"))
         self._is_shielded = first_step.is_shielded(first)
         if not self._is_shielded:
             self._worker.close()
         if first.identity != identity:
-            self._calls_left = 1  # the worker would keep this process for another container
-        sys.meta_path.clear()  # from here on all files are the container's
+            self._calls_left = 1  # Otherwise the worker could reuse this process for another container.
+        sys.meta_path.clear()  # Disable imports, because all files now come from the container.
         confinement.take_over(first, filters)
         first.close_files()
         self._poller.register(first.ends, select.POLLIN)
 
     def _run(self, agent: str, action: str, given: dict[str, str]) -> int:
-        """Raises OSError, NotExecuted."""
+        """Start an agent and return its wait status. Raise `OSError` or `NotExecuted` if it cannot start."""
         roots = (each for each in (USUAL_AGENTS, HOSTS_AGENTS) if os.path.isfile(f"{each}/resource.d/{agent}"))
         if (root := next(roots, None)) is None:
             reason = f"neither the image nor the host has {USUAL_AGENTS}/resource.d/{agent}"
@@ -139,11 +142,11 @@ class _Entering:
             environment["HA_SBIN_DIR"] = TOOLS_INSIDE
         if "HA_RSCTMP" not in environment and (place := _state_directory()):
             environment["HA_RSCTMP"] = place
-        null = os.open(os.devnull, os.O_RDWR)  # by the host's, root in there could change that one's mode
+        null = os.open(os.devnull, os.O_RDWR)  # Root in the container could change the mode of the host's /dev/null.
         os.dup2(null, 0)
         os.close(null)
         words = [f"{root}/resource.d/{agent}", action]
-        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})  # the agent gets it too, and may take its time
+        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})  # The agent gets it too and may need time to exit.
         if self._is_shielded:
             return os.waitpid(first_step.spawn(words, environment), 0)[1]
         if (child := os.fork()) == 0:
@@ -154,7 +157,7 @@ class _Entering:
         return os.waitpid(child, 0)[1]
 
     def _is_alone(self) -> bool:
-        """Whether nothing else is in this process's group; it steps out of it to see."""
+        """Return whether this process is alone in its process group. It leaves the group briefly to check."""
         with contextlib.suppress(OSError):  # the worker is gone
             os.setpgid(0, self._workers_group)
             try:
@@ -167,7 +170,7 @@ class _Entering:
 
 
 def _environment(first: FirstProcess) -> dict[str, str]:
-    """That of the image. Without a log file agents say everything on their standard error."""
+    """Return the container's environment with the tools in PATH. No log file is set, so agents log to stderr."""
     pairs = (each.partition("=") for each in first.read("environ").split("\0"))
     environment = {name: value for name, equals, value in pairs if name and equals}
     path = dict.fromkeys(f"{TOOLS_INSIDE}:{environment.get('PATH', '')}:{SYSTEM_PATH}".split(":"))
@@ -192,7 +195,7 @@ def _end_as(status: int) -> NoReturn:
 
 
 def _end(code: int, reason: str) -> NoReturn:
-    """This process takes no other call: it may be half in the container."""
+    """Exit with an OCF code and exit reason. The process may be partly confined, so it cannot be reused."""
     with contextlib.suppress(OSError):
         os.write(2, os.fsencode(f"{EXIT_REASON_PREFIX}{reason}\n") if reason else b"")
     os._exit(code)

@@ -1,4 +1,4 @@
-"""The first process of a container. The runtime is asked for it once: that takes longer than most monitors."""
+"""Finds a container's init process. The result is cached, because querying the runtime is slower than most monitors."""
 
 import contextlib
 import os
@@ -13,17 +13,17 @@ RUNTIMES = ("podman", "docker")
 
 
 class CannotTell(Exception):
-    """The runtime does not say whether the container runs."""
+    """The container runtime could not report whether the container is running."""
 
 
 class FirstProcess:
-    """Holds on to one process, so that a later one with its pid is never taken for it."""
+    """A handle on a container's init process that is safe against pid reuse."""
 
     def __init__(self, pid: int) -> None:
-        """Raises OSError where it is gone."""
+        """Open the process. Raise `OSError` if it does not exist."""
         self.pid = pid
         self.ends = os.pidfd_open(pid)
-        """Readable when it has ended."""
+        """A pidfd that becomes readable when the process exits."""
         self.files = self._memory = -1
         try:
             self.files = os.open(f"/proc/{pid}", os.O_RDONLY | os.O_DIRECTORY)
@@ -32,50 +32,51 @@ class FirstProcess:
             self.close()
             raise
         self.identity = f"{_boot()} {pid} {process_start_time(pid)}"
-        """No other process ever has it."""
+        """The boot id, pid and start time, which together identify the process uniquely."""
 
     def close(self) -> None:
-        """Let go of it."""
         for descriptor in (self.ends, self.files, self._memory):
             if descriptor >= 0:
                 os.close(descriptor)
 
     def close_files(self) -> None:
-        """From its directory a way leads to all of the host's /proc. Afterwards only its life and end can be seen."""
+        """Close the /proc/PID descriptor, which gives access to the host's /proc. Only liveness checks still work."""
         os.close(self.files)
         self.files = -1
 
     def read(self, name: str) -> str:
-        """A file of /proc/PID. Raises OSError."""
+        """Return the content of a file in /proc/PID. Raise `OSError` on failure."""
         with open(os.open(name, os.O_RDONLY, dir_fd=self.files), "rb") as file:
             return os.fsdecode(file.read())
 
     def status(self) -> dict[str, list[str]]:
-        """The words of /proc/PID/status. Raises OSError."""
+        """Parse /proc/PID/status into a list of words for each field."""
         lines = (line.partition(":") for line in self.read("status").split("\n"))
         return {name: values.split() for name, _, values in lines}
 
     def shares(self, space: str) -> bool:
-        """Whether it is in this process's namespace of that kind, or the kernel has none. Raises OSError."""
+        """Return whether init shares this kind of namespace with the caller, or the kernel does not support
+        the kind.
+        """
         ours = f"/proc/self/ns/{space}"
         return not os.path.exists(ours) or os.readlink(f"ns/{space}", dir_fd=self.files) == os.readlink(ours)
 
     def lives(self) -> bool:
-        """False from the beginning of its end, which lasts until all others in the container are gone."""
+        """Return False as soon as init starts to exit. The exit completes only when the container is empty."""
         try:
-            return os.pread(self._memory, 2, 0) != b"0 "  # its memory is the first that it gives up
+            return os.pread(self._memory, 2, 0) != b"0 "  # An exiting process releases its memory first.
         except ProcessLookupError:
             return False
 
     def ends_within(self, seconds: float) -> bool:
-        """Wait for its end."""
+        """Wait up to `seconds` for the process to exit, and return whether it did."""
         poller = select.poll()
         poller.register(self.ends, select.POLLIN)
         return bool(poller.poll(seconds * 1000))
 
 
 def remembered(note: Path) -> FirstProcess | None:
-    """The one that was found before, if it still runs."""
+    """Return the init process recorded in the cache file `note`, if it is still running."""
     try:
         identity = note.read_text().strip()
         first = FirstProcess(int(identity.split()[1]))
@@ -88,7 +89,10 @@ def remembered(note: Path) -> FirstProcess | None:
 
 
 def find(container: str, note: Path, environment: Mapping[str, str]) -> FirstProcess | None:
-    """None where the container does not run; `environment` is for the runtime. Raises CannotTell."""
+    """Return a container's init process, or None if the container is not running.
+
+    `environment` is passed to the runtime's command. Raise `CannotTell` if the runtime gives no answer.
+    """
     if (first := remembered(note)) is not None:
         return first
     pid = _ask(container, environment)
@@ -98,14 +102,14 @@ def find(container: str, note: Path, environment: Mapping[str, str]) -> FirstPro
         return None
     if first is None or not first.lives():
         return None
-    with contextlib.suppress(OSError):  # then the runtime is asked again
+    with contextlib.suppress(OSError):  # Without the cache, the runtime is queried again.
         note.parent.mkdir(mode=0o700, exist_ok=True)
         note.write_text(f"{first.identity}\n")
     return first
 
 
 def _ask(container: str, environment: Mapping[str, str]) -> int:
-    """The containers of bundles are called BUNDLE-RUNTIME-NUMBER."""
+    """Return the pid of a container's init, or 0. The runtime is taken from the name, BUNDLE-RUNTIME-NUMBER."""
     runtime = container.rpartition("-")[0].rpartition("-")[2]
     if runtime not in RUNTIMES:
         raise CannotTell(f"{container} is no container of {' or '.join(RUNTIMES)}")

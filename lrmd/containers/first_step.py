@@ -1,8 +1,8 @@
-"""From a process of the host to an agent in the container, without handing the container anything of the host.
+"""Executes an agent inside a container without exposing the host to the container.
 
-Until the child is the agent, it is seen in there, and is the host's Python. Two things could come of that: an agent
-that begins with `#!/proc/self/exe` opens that program for writing, and a debugger takes the child over. Where neither
-can happen the child borrows its parent's memory (vfork), which takes a tenth of the time of a copy.
+Until its exec, the child is the host's Python and is visible in the container. This allows two attacks: an agent with
+`#!/proc/self/exe` could open the interpreter for writing, and a tracer could take control of the child. If neither is
+possible, the child is started with vfork, which is ten times faster than fork.
 
 Source: ptrace(2) on access modes, vfork(2), execveat(2).
 """
@@ -20,7 +20,7 @@ _CAP_SYS_PTRACE = 19
 
 
 class NotExecuted(Exception):
-    """The agent has not run."""
+    """The agent could not be executed."""
 
     def __init__(self, exit_code: OcfExit, reason: str) -> None:
         super().__init__(reason)
@@ -28,9 +28,9 @@ class NotExecuted(Exception):
 
 
 def is_shielded(first: FirstProcess) -> bool:
-    """Whether `spawn` may be used; asked before the container is entered. Raises OSError.
+    """Return whether the vfork-based `spawn` is safe for this container. Call this before entering it.
 
-    Capabilities in a namespace of users give no right to a process whose memory is the host's.
+    Capabilities in a user namespace grant no access to a process whose memory belongs to the host.
     """
     status = first.status()
     held = int(status["CapBnd"][0], 16) | int(status["CapPrm"][0], 16) | int(status["CapInh"][0], 16)
@@ -39,7 +39,7 @@ def is_shielded(first: FirstProcess) -> bool:
 
 
 def spawn(words: list[str], environment: dict[str, str]) -> int:
-    """The agent's pid. Raises NotExecuted."""
+    """Start the agent with vfork and return its pid. Raise `NotExecuted` on failure."""
     try:
         return os.posix_spawn(words[0], words, environment, setsigmask=())
     except OSError as error:
@@ -49,7 +49,10 @@ def spawn(words: list[str], environment: dict[str, str]) -> int:
 
 
 def become(words: list[str], environment: dict[str, str], interpreter: os.stat_result) -> NoReturn:
-    """For a forked child. The image's shell comes between; `interpreter` is the host's Python. Raises NotExecuted."""
+    """Execute the agent in a forked child through the image's shell. Raise `NotExecuted` on failure.
+
+    The shell must be an ELF binary other than `interpreter`, the host's Python.
+    """
     try:
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
         shell = os.open(_SHELL, os.O_RDONLY)

@@ -1,4 +1,4 @@
-"""The containers of bundles on this host, as the executor's shell needs them."""
+"""Manages the bundle containers on this host for the executor daemon."""
 
 import asyncio
 import contextlib
@@ -22,23 +22,26 @@ from lrmd.events import SignalGroup
 from lrmd.messages import AgentName, Operation, inner_name
 
 TOOL_RUNS = range(3 << 60, 1 << 62)
-"""The run ids of tools; no note is written of them."""
+"""The run ids of tools called from containers. These runs are not recorded in the run directory."""
 TOOL_LIMIT_S = 60.0
 ANSWER_BYTES = 64 * 1024 * 1024
 _ENTERING = "lrmd.containers.entering"
 _OPTIONS = "run_opts"
 _UNKNOWN = "unknown"
-"""In the place of a first process's identity, before an operation has found it."""
+"""The placeholder for the identity of an init process that no operation has found yet."""
 
 
 def described_as(operation: Operation) -> AgentName:
-    """Under which name an agent's meta-data is kept: each image may have another agent of one name."""
+    """Return the cache key for an agent's meta-data.
+
+    It includes the container, since images can have different agents.
+    """
     agent = operation.agent
     return replace(agent, type=f"{agent.type} in {operation.container}") if operation.container else agent
 
 
 class HostedContainers:
-    """Owns the directories of the containers, the calls of their tools, and the watch on their first processes."""
+    """Maintains each container's mounted directory, serves its tool calls, and watches its init process."""
 
     def __init__(
         self,
@@ -48,7 +51,7 @@ class HostedContainers:
         send: Callable[[SignalGroup], None],
         died: Callable[[str], None],
     ) -> None:
-        """`base`: the environment of the host's agents. `died` is told of a container whose first process ended."""
+        """`base` is the common agent environment. `died` is called when a container's init process exits."""
         self._root = directories.state / "bundles"
         self._notes = directories.run / "bundles"
         self._base = base
@@ -63,15 +66,15 @@ class HostedContainers:
         self._run_ids = count(TOOL_RUNS.start)
 
     def resume(self, active: Collection[str]) -> None:
-        """Go on with the containers that an earlier executor has started."""
+        """Resume serving the containers that a previous executor started."""
         for each in entries(self._root):
-            with contextlib.suppress(OSError):  # its tools say that nobody answers
+            with contextlib.suppress(OSError):  # The container's tools then report that the host does not answer.
                 self._open(each.name)
             self.watch(each.name)
         self.keep(active)
 
     def with_mounts(self, operation: Operation) -> Operation:
-        """Provide what the start of a bundle's container mounts; other operations stay as they are. Raises OSError."""
+        """Prepare the mounts for the start of a bundle's container. Return any other operation unchanged."""
         if operation.action != "start" or operation.agent.type not in RUNTIMES or not is_name(operation.resource):
             return operation
         name, options = operation.resource, operation.parameters.get(_OPTIONS, "")
@@ -84,7 +87,7 @@ class HostedContainers:
         return replace(operation, parameters={**operation.parameters, _OPTIONS: options})
 
     def launch(self, operation: Operation) -> Launch:
-        """How to run an operation in its container. Raises AgentNotFound, OSError."""
+        """Return the command that runs an operation in its container. May raise `AgentNotFound` or `OSError`."""
         agent, container = operation.agent, operation.container
         if agent.standard != "ocf" or not all(map(is_name, (agent.provider, agent.type, container))):
             raise AgentNotFound(agent, "only agents of the class ocf run in a bundle")
@@ -99,7 +102,7 @@ class HostedContainers:
         return Launch((container, *words, operation.action), environment, module=_ENTERING, home=identity)
 
     def watch(self, container: str) -> bool:
-        """Whether the first process that an operation has found still runs; if so, its end will be told."""
+        """Watch a container's init process for its exit, and return whether it is known to be running."""
         first = self._watched.get(container)
         if first is not None and not first.lives():
             self._unwatch(container)
@@ -109,7 +112,7 @@ class HostedContainers:
         return container in self._watched
 
     def keep(self, active: Collection[str]) -> None:
-        """These resources may be active; nothing is kept for containers that were among them and are no more."""
+        """Update the set of possibly active resources, and clean up after containers that have stopped."""
         for container in [name for name in self._active if name not in active]:
             self._unwatch(container)
             self._calls.pop(container).close()
@@ -118,14 +121,14 @@ class HostedContainers:
         self._active = [name for name in self._calls if name in active]
 
     def tool_ended(self, end: ProcessEnd) -> None:
-        """The process of a tool has ended."""
+        """Deliver a finished tool's result to its caller in the container."""
         if end.signal:
             self.tool_lost(end.run_id, f"it was ended by signal {end.signal}")
         else:
             self._answer(end.run_id, ToolAnswer(end.exit_code, end.output, end.errors))
 
     def tool_lost(self, run_id: int, reason: str) -> None:
-        """A tool has no exit code."""
+        """Report a failure to the caller of a tool that produced no exit code."""
         self._answer(run_id, _failure(reason))
 
     def _answer(self, run_id: int, answer: ToolAnswer) -> None:
@@ -138,7 +141,7 @@ class HostedContainers:
             self._calls[container] = ToolCalls(self._root / container, partial(self._run_tool, container))
 
     def _node(self, container: str) -> str:
-        """Empty before the first operation in there."""
+        """Return a container's bundle node name, or an empty string before its first operation."""
         if container not in self._nodes:
             with contextlib.suppress(FileNotFoundError):
                 self._nodes[container] = (self._root / container / directory.NODE).read_text()

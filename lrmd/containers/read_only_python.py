@@ -1,9 +1,9 @@
-"""This Python on a read-only mount that is in no table of mounts.
+"""Provides the Python interpreter through a detached, read-only mount.
 
-A process keeps the way by which its program was opened. Who gets at /proc/PID/exe of one that was started by this way
-can't change the host's Python.
+/proc/PID/exe refers to the mount through which a program was opened. A container that reaches this link therefore
+cannot modify the host's Python.
 
-Source: open_tree(2), mount_setattr(2); Linux has the latter since 5.12.
+Source: open_tree(2), mount_setattr(2). The latter requires Linux 5.12.
 """
 
 import ctypes
@@ -23,7 +23,7 @@ _AT_FDCWD, _AT_EMPTY_PATH, _CLONE, _READ_ONLY = -100, 0x1000, 1, 1
 
 @contextmanager
 def read_only_python() -> Iterator[str]:
-    """What to execute meanwhile; the usual path where there are no containers, or no such mount can be had."""
+    """Yield a read-only path to the interpreter, or the normal path if there is no runtime or the mount fails."""
     program = Path(sys.executable).resolve()
     if not any(map(shutil.which, RUNTIMES)) or _finds_libraries_by_its_path(program):
         yield sys.executable

@@ -1,8 +1,8 @@
-"""The host's end of the tools in one container.
+"""Runs cluster tools on the host on behalf of processes in a container.
 
-A caller writes a name of its choice into the pipe `ask`, and gets two pipes of that name. Into one it writes its words;
-from the other it reads lines of `sh` that print what the tool has printed, and exit as it did. Nothing that comes from
-inside is trusted: who asks is told by the directory, and `crmsh.caller.in_bundle` says what may be asked.
+A caller writes a name to the pipe `ask` and gets two pipes with that name. It writes its arguments to one. From the
+other, it reads a shell script that reproduces the tool's output and exit code. All input is untrusted: the directory
+identifies the container, and `crmsh.caller.in_bundle` restricts the options.
 """
 
 import asyncio
@@ -18,19 +18,19 @@ from ipc import exit_codes
 from lrmd.containers.directory import ASK, CALLS, TOOLS, VARIABLES
 
 AT_ONCE = 8
-"""Tools that run for one container."""
+"""The maximum number of concurrent tools per container."""
 MAX_CALLS = 64
-"""With those that wait for their turn; more get no pipes."""
+"""The maximum number of running and queued calls. Further callers get no pipes."""
 REQUEST_BYTES = 1024 * 1024
 PIPE_LIMIT_S = 10.0
-"""For a caller to say its words, and to take the answer."""
+"""The timeout for a caller to send its request, and again to read the reply."""
 
 _NAME = re.compile(rb"[0-9a-f-]{1,64}")
 _READ_BYTES = 64 * 1024
 
 
 class ToolRequest(NamedTuple):
-    """What a caller wants."""
+    """A tool invocation requested from inside a container."""
 
     tool: str
     words: tuple[str, ...]
@@ -39,7 +39,7 @@ class ToolRequest(NamedTuple):
 
 
 class ToolAnswer(NamedTuple):
-    """What came of it."""
+    """The exit code and output of a tool."""
 
     exit_code: int
     output: str
@@ -47,7 +47,7 @@ class ToolAnswer(NamedTuple):
 
 
 def read_request(data: bytes) -> ToolRequest:
-    """Take apart what a caller wrote. Raises ValueError."""
+    """Parse a request from a container. Raise `ValueError` if it is invalid."""
     if len(data) > REQUEST_BYTES:
         raise ValueError(f"words and input are longer than {REQUEST_BYTES} bytes")
     *head, rest = data.split(b"\0", len(VARIABLES) + 2)
@@ -62,16 +62,16 @@ def read_request(data: bytes) -> ToolRequest:
 
 
 def as_script(answer: ToolAnswer) -> bytes:
-    """What the caller's shell carries out."""
+    """Return a shell script that prints a tool's output and exits with its exit code."""
     output, errors = shlex.quote(answer.output), shlex.quote(answer.errors)
     return f"printf %s {output}\nprintf %s {errors} >&2\nexit {answer.exit_code}\n".encode(errors="replace")
 
 
 class ToolCalls:
-    """Listens from its making until `close`."""
+    """Serves one container's tool calls from construction until `close`."""
 
     def __init__(self, directory: Path, run: Callable[[ToolRequest], Awaitable[ToolAnswer]]) -> None:
-        """Raises OSError."""
+        """Start listening on the directory's request pipe. Raise `OSError` on failure."""
         self._calls = directory / CALLS
         self._run = run
         self._tasks: dict[str, asyncio.Task[None]] = {}
@@ -83,7 +83,7 @@ class ToolCalls:
         self._loop.add_reader(self._ask, self._asked)
 
     def close(self) -> None:
-        """Whoever waits gets no answer."""
+        """Stop listening, and cancel pending calls without a reply."""
         self._loop.remove_reader(self._ask)
         os.close(self._ask)
         for task in self._tasks.values():
@@ -99,7 +99,7 @@ class ToolCalls:
                 self._tasks[name] = self._loop.create_task(self._serve(name))
 
     async def _serve(self, name: str) -> None:
-        # Neither a caller that is gone or slow (TimeoutError is one, too) nor a full disk is the executor's trouble.
+        # A caller that exits or times out (TimeoutError is an OSError), or a full disk, must not crash the executor.
         with contextlib.suppress(OSError), contextlib.ExitStack() as stack:
             stack.callback(self._tasks.pop, name)
             words = self._pipe(stack, f"{name}.words", os.O_RDONLY)
@@ -117,7 +117,7 @@ class ToolCalls:
                 await self._write(answer, as_script(answered))
 
     def _pipe(self, stack: contextlib.ExitStack, name: str, flags: int) -> int:
-        """It gets its name when it is ready for whoever may ask."""
+        """Create and open a named pipe. It gets its final name only after its owner is set."""
         new, owner = self._calls / "new", os.fstat(self._ask)
         new.unlink(missing_ok=True)
         os.mkfifo(new, 0o600)
