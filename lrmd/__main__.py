@@ -18,7 +18,9 @@ def main() -> int:
     directories = NodeDirectories.from_environment()
     lock = take_lock(directories)
     if lock is None:
-        sys.stderr.write(f"lrmd: another executor holds {directories.run / 'lrmd.lock'}; it must end first\n")
+        sys.stderr.write(
+            f"lrmd: cannot start because another executor holds {directories.run / 'lrmd.lock'}. Wait for it to exit\n"
+        )
         return EXIT_LOCKED
     with lock:
         return asyncio.run(ExecutorDaemon(directories, inherited()).serve(stop_all=STOP_ALL_OPTION in sys.argv[1:]))

@@ -209,7 +209,7 @@ class AgentProcesses:
     # Communication with the worker
 
     def _require_loop(self) -> asyncio.AbstractEventLoop:
-        assert self._loop is not None, "attach() comes before spawn()"
+        assert self._loop is not None, "attach() must be called before spawn()"
         return self._loop
 
     def _send(self) -> None:
@@ -306,7 +306,11 @@ class AgentProcesses:
         for process in list(self._processes.values()):
             self._finish(process)
             if process.pid:
-                self._on_lost(process.run_id, process.pid, "the worker that saw the agent's end died")
+                self._on_lost(
+                    process.run_id,
+                    process.pid,
+                    "the agent's exit status is unknown because the executor's worker process died",
+                )
             else:
                 self.spawn(process.run_id, process.launch, process.output.limit, process.user)
 

@@ -78,9 +78,12 @@ class ToolQuestions:
         """Run an agent action for a tool. Return the reason if the request is rejected, or else an empty string."""
         user = None if may(connection.who, Deed.ORDER) else connection.peer
         if user is not None and not self._may_change_user:
-            return "the daemons here don't run as root, so no agent can run with your rights: call it yourself"
+            return (
+                "cannot run the agent as your user because the cluster daemons do not run as root. Run the "
+                "agent directly"
+            )
         if user is not None and self._open_of(user.uid) >= OPEN_MAX:
-            return f"{OPEN_MAX} agents run for user {user.uid} already: wait for an answer first"
+            return f"user {user.uid} already has {OPEN_MAX} agents running. Wait for one to finish, then retry"
         try:
             prepared = self._prepare(message, user)
             if isinstance(prepared, ImmediateResult):
@@ -101,7 +104,9 @@ class ToolQuestions:
     def _prepare(self, message: RunOnce, user: Credentials | None) -> Launch | ImmediateResult:
         hidden = [name for name, value in message.parameters.items() if value == MARK]
         if user is not None and hidden:
-            reason = f"the value of {hidden[0]} is in a file that only root may read: give the value, or ask as root"
+            reason = (
+                f"the value of {hidden[0]} is a secret that only root may read. Specify the value, or retry as root"
+            )
             raise AgentNotFound(message.agent, reason, OcfExit.PERMISSION)
         operation = Operation(
             "", message.agent, message.action, 0, message.timeout_ms, message.parameters, secrets_of=message.secrets_of
@@ -124,12 +129,12 @@ class ToolQuestions:
             return
         errors, exit_code, status = end.errors, end.exit_code, OperationStatus.DONE
         if end.signal:
-            errors, exit_code = f"{errors}the agent was ended by signal {end.signal}\n", OcfExit.GENERIC
+            errors, exit_code = f"{errors}the agent was killed by signal {end.signal}\n", OcfExit.GENERIC
             status = OperationStatus.ERROR
         elif exit_code == OcfExit.UNKNOWN:
             exit_code = OcfExit.GENERIC
         if exit_code and question.user is not None:
-            errors += f"(it ran with the rights of user {question.user.uid}; if it needs more, ask as root)\n"
+            errors += f"(the agent ran as user {question.user.uid}; if it needs more privileges, retry as root)\n"
         _answer(question.connection, Ran(question.request, exit_code, status, end.output, errors, end.exec_ms))
 
     def lost(self, run_id: int, reason: str) -> None:
@@ -143,7 +148,7 @@ class ToolQuestions:
         question = self._take(run_id)
         if question is not None:
             self._kill(run_id)
-            reason = "the agent did not answer in time"
+            reason = "the agent timed out"
             _answer(question.connection, _failed(question.request, reason, OperationStatus.TIMEOUT))
 
     def gone(self, connection: Connection) -> None:

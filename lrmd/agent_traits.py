@@ -45,7 +45,7 @@ def describe(metadata: str) -> Described:
     except ElementTree.ParseError as error:
         raise NoTraits(f"the meta-data is not XML: {error}") from error
     if root.tag != "resource-agent":
-        raise NoTraits(f"the meta-data has the element {root.tag!r}; expected resource-agent")
+        raise NoTraits(f"the meta-data has the root element {root.tag!r}; expected resource-agent")
     is_modern = _version(root.findtext("version") or "") >= _OCF_1_1
     actions = {action.get("name") for action in root.iter("action")}
     parameters = [each for each in reversed(list(root.iter("parameter"))) if each.get("name")]

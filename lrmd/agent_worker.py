@@ -233,7 +233,7 @@ class AgentWorker:
         with contextlib.suppress(OSError):  # The child does this too, but a group signal could arrive first.
             os.setpgid(child.pid, child.pid)
         if not self._give(child, call):
-            self._fail(call, OSError(errno.ESRCH, "it has ended"))
+            self._fail(call, OSError(errno.ESRCH, "the process has exited"))
 
     def _reply(self, kind: bytes, run_id: int, pid: int, detail: int) -> None:
         self._control.send(REPLY.pack(kind, run_id, pid, detail))

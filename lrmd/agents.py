@@ -47,7 +47,7 @@ class AgentFinder:
             _ALIAS: ServiceClass(lsb, systemd),
             "stonith": StonithClass(base, environ),
         }
-        assert tuple(self._classes) == RUN, "ipc.agent_classes says what is run"
+        assert tuple(self._classes) == RUN, "the classes must match ipc.agent_classes.RUN"
 
     def provide_state_directory(self) -> None:
         """Make the directory in which agents keep their state files, before the first one runs."""
@@ -62,7 +62,7 @@ class AgentFinder:
             operation = self.with_secrets(operation)
         found = self._classes.get(operation.agent.standard)
         if found is None:
-            reason = f"the class {operation.agent.standard!r} is not supported; supported are {', '.join(RUN)}"
+            reason = f"the class {operation.agent.standard!r} is not supported. Use one of {', '.join(RUN)}"
             raise AgentNotFound(operation.agent, reason)
         return found.prepare(operation)
 

@@ -5,7 +5,7 @@ from lrmd.class_codes import SCRIPTS
 from lrmd.messages import OcfExit, Operation, OperationStatus
 from lrmd.outcome import ExecutionOutcome
 
-NO_STATUS = "it knows no status: all that is known is that it was started here, and nobody notices when it dies"
+NO_STATUS = "the script has no status action, so it is assumed to be running and failures will not be detected"
 """The exit reason for scripts that cannot be monitored."""
 
 

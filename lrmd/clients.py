@@ -93,8 +93,8 @@ class ExecutorClients:
                 self._questions.list_agents(connection, message)
                 return ""
         return (
-            f"only the controller may order, and only {those_who_may(Deed.ORDER)} may be it; "
-            "others may list agents and ask for meta-data and validate-all"
+            f"only the controller, running as {those_who_may(Deed.ORDER)}, may request operations. Other "
+            "clients may list agents and run meta-data and validate-all"
         )
 
     def _attach(self, connection: Connection, greeting: Hello) -> None:
@@ -106,7 +106,7 @@ class ExecutorClients:
 
     def _note(self, connection: Connection, message: ControllerToExecutor, refusal: str) -> None:
         pid, uid, what = connection.peer.pid, connection.peer.uid, type(message).__name__
-        text = f"Process {pid} of user {uid} was refused {what}: {refusal}"
+        text = f"Rejected a {what} request from process {pid} of user {uid}: {refusal}"
         self._visitors.tell(connection, "client.refused", text)
 
     def _gone(self, connection: Connection) -> None:

@@ -69,7 +69,7 @@ def is_name(text: str) -> bool:
 def executable(agent: AgentName, path: Path) -> str:
     """Return an agent's path as a string. Raise `AgentNotFound` if the file is not executable."""
     if not os.access(path, os.X_OK):
-        raise AgentNotFound(agent, f"{path} may not be executed", OcfExit.PERMISSION)
+        raise AgentNotFound(agent, f"{path} is not executable", OcfExit.PERMISSION)
     return str(path)
 
 

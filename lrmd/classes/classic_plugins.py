@@ -25,7 +25,7 @@ _TELLS_WHY = {"HA_LOGD": "no", "HA_LOGFILE": "/dev/stderr"}
 """Plugins report errors only to their log, so direct the log to standard error."""
 _PLUG = (
     '<parameter name="plug" unique="0" required="0"><content type="string"/>'
-    '<shortdesc lang="en">The node that is meant: the cluster gives it</shortdesc></parameter>'
+    + '<shortdesc lang="en">The node to fence, set by the cluster</shortdesc></parameter>'
 )
 _ACTIONS = "".join(f'<action name="{name}" timeout="20"/>' for name in ("on", "off", "reboot", "list"))
 _DESCRIBE = (
@@ -79,9 +79,9 @@ class ClassicPlugins:
             raise AgentNotFound(agent, "expected a fence agent (fence_*) or a plugin such as external/ipmi")
         command = next((each / "stonith" for each in self._commands if (each / "stonith").is_file()), None)
         if command is None:
-            text = f"it is no fence agent (fence_*); plugins of the classic stack need the package {PACKAGE}"
+            text = f"this is not a fence agent (fence_*). To use a legacy STONITH plugin, install the package {PACKAGE}"
             raise AgentNotFound(agent, text)
         file = self._directory / "external" / name if external else self._directory / "stonith2" / f"{name}.so"
         if not is_name(file.name) or not file.is_file() or (name in _NO_DEVICES and not external):
-            raise AgentNotFound(agent, f"it is no fence agent (fence_*), and {PACKAGE} has no such plugin: {file}")
+            raise AgentNotFound(agent, f"this is not a fence agent (fence_*), and {PACKAGE} has no such plugin: {file}")
         return executable(agent, command)

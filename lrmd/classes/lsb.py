@@ -79,7 +79,9 @@ class Scripts:
         environment = dict(self._base)
         if found.asks and self._units.is_masked(unit):
             if action not in ("stop", "status"):
-                raise AgentNotFound(agent, f"the script does nothing while {unit} is masked: `systemctl unmask {unit}`")
+                raise AgentNotFound(
+                    agent, f"the script cannot run while {unit} is masked. Run `systemctl unmask {unit}`"
+                )
             environment |= DESPITE_MASK
         elif hands_over and action == "status":
             environment |= BY_ITSELF

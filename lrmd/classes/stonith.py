@@ -60,9 +60,9 @@ class StonithClass:
 
 _WATCHDOG = "fence_watchdog"
 _WATCHDOG_METADATA = """<?xml version="1.0" ?>
-<resource-agent name="fence_watchdog" shortdesc="Nodes that reset themselves by their watchdog">
-<longdesc>Says which nodes may count as fenced because their own watchdog must have reset them. Without such a device
-all may. The option fencing-watchdog-timeout switches that on.</longdesc>
+<resource-agent name="fence_watchdog" shortdesc="Watchdog self-fencing">
+<longdesc>Limits watchdog fencing to the nodes listed for this device. Without such a device, watchdog fencing applies
+to all nodes. To enable watchdog fencing, set the cluster option fencing-watchdog-timeout.</longdesc>
 <parameters/>
 <actions><action name="monitor"/><action name="metadata"/></actions>
 </resource-agent>
@@ -77,5 +77,5 @@ def _watchdog_answer(operation: Operation) -> ImmediateResult:
     if operation.action in _HARMLESS:
         return ImmediateResult(OcfExit.OK)
     return ImmediateResult(
-        OcfExit.GENERIC, f"{_WATCHDOG} can't be told to {operation.action} a node: nodes reset themselves"
+        OcfExit.GENERIC, f"{_WATCHDOG} does not support the action '{operation.action}', because nodes reset themselves"
     )

@@ -89,11 +89,11 @@ class SystemdClass:
         if action not in ("start", "stop", "monitor"):
             return ImmediateResult(OcfExit.UNIMPLEMENTED)
         if not is_name(unit):
-            raise AgentNotFound(agent, "this is not the name of a unit")
+            raise AgentNotFound(agent, "this is not a valid systemd unit name")
         if not drop_in.UNITS.is_dir():  # the test of sd_booted(3)
             if action == "stop":
                 return ImmediateResult(OcfExit.OK)  # Without systemd, no unit can be running.
-            raise AgentNotFound(agent, f"systemd does not run on this node, where process 1 is {_process_1()}")
+            raise AgentNotFound(agent, f"systemd is not running on this node (process 1 is {_process_1()})")
         return self.launch(action, unit)
 
     def launch(self, action: str, unit: str, *script: str) -> Launch:

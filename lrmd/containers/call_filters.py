@@ -73,7 +73,9 @@ def _read(first: FirstProcess) -> list[bytes]:
     if _libc.ptrace(_SEIZE, first.pid, None, None) < 0:
         if ctypes.get_errno() == errno.EACCES:  # Denied by SELinux or AppArmor.
             return []
-        raise OSError(f"its first process can't be asked for its seccomp filter: {os.strerror(ctypes.get_errno())}")
+        raise OSError(
+            f"cannot read the seccomp filter of the container's init process: {os.strerror(ctypes.get_errno())}"
+        )
     _checked("ptrace", _libc.ptrace(_INTERRUPT, first.pid, None, None))
     status = os.waitpid(first.pid, 0)[1]
     try:

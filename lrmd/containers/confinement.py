@@ -38,7 +38,7 @@ def take_over(first: FirstProcess, filters: Sequence[bytes]) -> None:
     others = (name for name in _SPACES if not first.shares(name))
     spaces = {name: os.open(f"ns/{name}", os.O_RDONLY, dir_fd=first.files) for name in others}
     if "mnt" not in spaces:
-        raise OSError(f"process {first.pid} is in no container")
+        raise OSError(f"process {first.pid} is not in a container")
     root = os.open("root", os.O_RDONLY | os.O_DIRECTORY, dir_fd=first.files)
     last_capability = int(Path("/proc/sys/kernel/cap_last_cap").read_text())
     mounts = Path("/proc/self/mountinfo").read_text()
@@ -78,7 +78,7 @@ def control_groups(theirs: str, ours: str, mounts: str) -> Iterator[Path]:
                 yield Path(mount[4], Path(group).relative_to(mount[3]))
                 break
         else:
-            raise OSError(f"its control group {controllers}:{group} is not mounted here")
+            raise OSError(f"the container's control group {controllers}:{group} is not mounted on the host")
 
 
 def _limits(first: FirstProcess) -> None:

@@ -106,13 +106,13 @@ class _Entering:
                     _end(error.exit_code, str(error))
             except OSError as error:
                 if first.lives():
-                    _end(OcfExit.GENERIC, f"the container {container} can't be entered: {error}")
+                    _end(OcfExit.GENERIC, f"cannot enter the container {container}: {error}")
             else:
                 if first.lives():
                     return status
             first.ends_within(_END_S)
         code = _WITHOUT_CONTAINER.get(action, OcfExit.GENERIC)
-        return _end(code, f"the container {container} does not run" if code else "")
+        return _end(code, f"the container {container} is not running" if code else "")
 
     def _enter(self, first: FirstProcess, directory: Path, note: Path, identity: str) -> None:
         """Adopt the container's environment and confinement. Raise `OSError` on failure."""

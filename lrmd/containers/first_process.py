@@ -112,7 +112,7 @@ def _ask(container: str, environment: Mapping[str, str]) -> int:
     """Return the pid of a container's init, or 0. The runtime is taken from the name, BUNDLE-RUNTIME-NUMBER."""
     runtime = container.rpartition("-")[0].rpartition("-")[2]
     if runtime not in RUNTIMES:
-        raise CannotTell(f"{container} is no container of {' or '.join(RUNTIMES)}")
+        raise CannotTell(f"{container} is not a {' or '.join(RUNTIMES)} container")
     command = [runtime, "inspect", "--type", "container", "--format", "{{.State.Pid}}", container]
     try:
         done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
@@ -122,7 +122,9 @@ def _ask(container: str, environment: Mapping[str, str]) -> int:
         return int(done.stdout)
     if any(words in done.stderr.lower() for words in ("no such container", "no such object")):
         return 0
-    raise CannotTell(f"{runtime} does not say whether {container} runs: {' '.join(done.stderr.split())[-200:]}")
+    raise CannotTell(
+        f"{runtime} could not report whether {container} is running: {' '.join(done.stderr.split())[-200:]}"
+    )
 
 
 def _boot() -> str:

@@ -57,7 +57,7 @@ def become(words: list[str], environment: dict[str, str], interpreter: os.stat_r
         signal.pthread_sigmask(signal.SIG_SETMASK, ())
         shell = os.open(_SHELL, os.O_RDONLY)
         if os.path.samestat(os.fstat(shell), interpreter) or os.read(shell, 4) != b"\x7fELF":
-            raise OSError(errno.ENOENT, "it is no program of the image")
+            raise OSError(errno.ENOENT, "not an executable binary from the image")
         os.execve(shell, ["sh", "-c", 'exec "$@"', "sh", *words], environment)
     except OSError as error:
         raise _not_executed(_SHELL, error) from None
@@ -65,4 +65,4 @@ def become(words: list[str], environment: dict[str, str], interpreter: os.stat_r
 
 def _not_executed(program: str, error: OSError) -> NotExecuted:
     code = {errno.ENOENT: OcfExit.NOT_INSTALLED, errno.EACCES: OcfExit.PERMISSION}.get(error.errno or 0)
-    return NotExecuted(code or OcfExit.GENERIC, f"{program} can't be executed in the container: {error.strerror}")
+    return NotExecuted(code or OcfExit.GENERIC, f"{program} cannot be executed in the container: {error.strerror}")

@@ -90,7 +90,7 @@ class HostedContainers:
         """Return the command that runs an operation in its container. May raise `AgentNotFound` or `OSError`."""
         agent, container = operation.agent, operation.container
         if agent.standard != "ocf" or not all(map(is_name, (agent.provider, agent.type, container))):
-            raise AgentNotFound(agent, "only agents of the class ocf run in a bundle")
+            raise AgentNotFound(agent, "only agents of the class ocf can run in a bundle")
         resource, node = inner_name(operation.resource)
         if node and container in self._calls and self._node(container) != node:
             (self._root / container / directory.NODE).write_text(node)
@@ -123,7 +123,7 @@ class HostedContainers:
     def tool_ended(self, end: ProcessEnd) -> None:
         """Deliver a finished tool's result to its caller in the container."""
         if end.signal:
-            self.tool_lost(end.run_id, f"it was ended by signal {end.signal}")
+            self.tool_lost(end.run_id, f"killed by signal {end.signal}")
         else:
             self._answer(end.run_id, ToolAnswer(end.exit_code, end.output, end.errors))
 
@@ -158,7 +158,7 @@ class HostedContainers:
         try:
             return await asyncio.wait_for(self._answers[run_id], TOOL_LIMIT_S)
         except TimeoutError:
-            return _failure(f"it did not end within {TOOL_LIMIT_S:g} s")
+            return _failure(f"timed out after {TOOL_LIMIT_S:g} s")
         finally:
             if self._answers.pop(run_id, None) is not None:
                 self._send(SignalGroup(run_id, signal.SIGKILL))
@@ -174,4 +174,4 @@ class HostedContainers:
 
 
 def _failure(reason: str) -> ToolAnswer:
-    return ToolAnswer(exit_codes.ERROR, "", f"The tool has no answer from the host: {reason}\n")
+    return ToolAnswer(exit_codes.ERROR, "", f"The command failed on the container's host: {reason}\n")

@@ -49,14 +49,14 @@ class ToolAnswer(NamedTuple):
 def read_request(data: bytes) -> ToolRequest:
     """Parse a request from a container. Raise `ValueError` if it is invalid."""
     if len(data) > REQUEST_BYTES:
-        raise ValueError(f"words and input are longer than {REQUEST_BYTES} bytes")
+        raise ValueError(f"the arguments and input are longer than {REQUEST_BYTES} bytes")
     *head, rest = data.split(b"\0", len(VARIABLES) + 2)
     tool, *values, count = (each.decode() for each in head)
     if tool not in TOOLS:
-        raise ValueError(f"the tools in a bundle are {', '.join(TOOLS)}")
+        raise ValueError(f"the only tools available in a bundle are {', '.join(TOOLS)}")
     *words, standard_input = rest.split(b"\0", min(int(count), len(rest)))
     if len(words) != int(count):
-        raise ValueError("the words have not all arrived")
+        raise ValueError("the argument list is incomplete")
     environment = {name: value for name, value in zip(VARIABLES, values, strict=True) if value}
     return ToolRequest(tool, tuple(each.decode() for each in words), environment, standard_input)
 
@@ -109,7 +109,7 @@ class ToolCalls:
             try:
                 request = read_request(data)
             except ValueError as error:
-                answered = ToolAnswer(exit_codes.USAGE, "", f"The host can't run this: {error}\n")
+                answered = ToolAnswer(exit_codes.USAGE, "", f"The container's host cannot run this command: {error}\n")
             else:
                 async with self._turns:
                     answered = await self._run(request)
