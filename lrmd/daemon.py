@@ -1,4 +1,4 @@
-"""The executor's shell: sockets, timers, files and processes become events of the core, its effects are performed."""
+"""The executor's I/O layer, which feeds socket, timer and process events to the core and performs its effects."""
 
 import asyncio
 import contextlib
@@ -82,10 +82,10 @@ EXIT_LOCKED = 75
 
 
 class ExecutorDaemon:
-    """One executor process. Events are handled one after the other, in the order in which they came."""
+    """The executor daemon. It handles events one at a time, in order of arrival."""
 
     def __init__(self, directories: NodeDirectories, environ: Mapping[str, str]) -> None:
-        """Start the worker at once: it warms up while the rest gets ready."""
+        """Set up the daemon. The worker is started first, so that it initialises in parallel."""
         self._system_log = SystemLog("lrmd", environ.get(FACILITY_VARIABLE, ""))
         self._processes = AgentProcesses(self._begun, self._agent_ended, self._agent_lost)
         self._processes.start_worker()
@@ -107,17 +107,17 @@ class ExecutorDaemon:
             directories, self._finder.base, self._processes, self._signal, lambda name: self._take(ContainerDied(name))
         )
         self._behind: dict[int, list[Callable[[], None]]] = {}
-        """By the run id of a container's monitor: what gives the results from inside that wait for it."""
+        """Callbacks that deliver results from inside a container, keyed by the container monitor that they wait for."""
         self._log_readers: set[asyncio.Task[str]] = set()
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._noted: dict[int, NoteOperation] = {}
-        """By run id, until the note is cleared."""
+        """The operations in flight, keyed by run id."""
         self._groups: dict[int, int] = {}
-        """Run id to the pid that leads its process group, until the note is cleared."""
+        """The process group of each operation in flight, keyed by run id."""
         self._early_signals: dict[int, int] = {}
-        """Run id to the signal that came before its pid was known."""
+        """Signals requested before the run's pid was known, keyed by run id."""
         self._signalled: set[int] = set()
-        """Run ids whose process group was sent a signal, until the note is cleared."""
+        """The ids of the runs in flight whose process group was signalled."""
         self._queue: deque[Event] = deque()
         self._handling = False
         self._ended: asyncio.Future[int] | None = None
@@ -157,21 +157,21 @@ class ExecutorDaemon:
         self._take(StopEverything("the previous executor and its supervisor have died"))
 
     def _reopen_logs(self) -> None:
-        """The log file was renamed."""
+        """Reopen the log file after log rotation."""
         reopen_output()
         self._processes.reopen_logs()
 
     def _link_ended(self, task: "asyncio.Task[None]") -> None:
-        """An error in there is a programming error: it ends the process, and the supervisor starts another."""
+        """Exit if the supervisor task raised an exception. That is a bug, and the supervisor restarts the executor."""
         error = None if task.cancelled() else task.exception()
         if error is not None and self._ended is not None and not self._ended.done():
             self._ended.set_exception(error)
 
     def _crashed(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """An error in a callback leaves effects half performed: better a new executor that settles what is left."""
+        """Exit after an exception in a callback. Effects may be half performed, so a new executor must recover."""
         error = context.get("exception") or RuntimeError(context["message"])
         if isinstance(error, OSError) and "socket" in context:
-            return  # a connection could not be accepted, which is tried again
+            return  # Accepting a connection failed, and asyncio retries it.
         if self._ended is not None and not self._ended.done():
             self._ended.set_exception(error)
 
@@ -180,7 +180,7 @@ class ExecutorDaemon:
     def _take(self, event: Event) -> None:
         self._queue.append(event)
         if self._handling:
-            return  # an effect gave rise to it: its turn comes when the effects before it are done
+            return  # An effect raised this event. It is handled after the remaining effects.
         self._handling = True
         try:
             while self._queue:
@@ -206,7 +206,7 @@ class ExecutorDaemon:
         self._take(SupervisorConnected() if connected else SupervisorGone())
 
     def _begun(self, run_id: int, pid: int) -> None:
-        """An agent waits at its gate: write down who it is."""
+        """Record the pid of a new agent process before it is allowed to run."""
         self._groups[run_id] = pid
         if run_id < FIRST_QUESTION:
             self._run.note_pid(run_id, pid)
@@ -214,14 +214,14 @@ class ExecutorDaemon:
             signal_group(pid, number)
 
     def _over(self, run_id: int) -> None:
-        """Nothing is known of a run any more, and so nobody can signal its process."""
+        """Discard a finished run's state, so that its process can no longer be signalled."""
         self._groups.pop(run_id, None)
         self._early_signals.pop(run_id, None)
         self._processes.over(run_id, signalled=run_id in self._signalled)
         self._signalled.discard(run_id)
 
     def _agent_ended(self, end: ProcessEnd) -> None:
-        """An agent's leader has exited."""
+        """Handle the exit of an agent's main process."""
         if end.run_id >= FIRST_QUESTION:
             self._over(end.run_id)
             if is_own(end.run_id):
@@ -281,11 +281,13 @@ class ExecutorDaemon:
         reader.add_done_callback(log_read)
 
     def _waits_for_container(self, event: AgentExited, operation: Operation) -> bool:
-        """Let the death of a container be told before the failures that it causes: else the DC would try to start
-        something in there, and count that against it."""
+        """Defer a result from a dead container until the container's own monitor ends. Return whether it was deferred.
+
+        Otherwise the DC would restart the resource in the dead container and count the failure against the resource.
+        """
         if self._containers.watch(operation.container):
             return False
-        self._take(ContainerDied(operation.container))  # again: its last monitor may have begun just before
+        self._take(ContainerDied(operation.container))  # Repeat, as the last monitor may have begun just before.
         runs = (each for each in self._noted.values() if each.operation.resource == operation.container)
         monitor = next((each.run_id for each in runs if each.operation.interval_ms), None)
         if monitor is None:
@@ -319,7 +321,7 @@ class ExecutorDaemon:
             give()
 
     def _agent_lost(self, run_id: int, pid: int, reason: str) -> None:
-        """Nobody will learn an agent's exit code; when it is gone, that much is known."""
+        """Handle an agent whose exit status is unavailable. The core is informed once the process has exited."""
         if is_own(run_id):
             self._traits.lost(run_id, reason)
             return
@@ -343,7 +345,7 @@ class ExecutorDaemon:
         return LeftoverGone(run_id, int(time.time()))
 
     def _watch(self, run_id: int, pid: int, event: Callable[[int], Event]) -> None:
-        """Take an event when this process, which is not our child, is gone."""
+        """Deliver an event when a process that is not our child exits."""
         loop = asyncio.get_running_loop()
         try:
             descriptor = os.pidfd_open(pid)
@@ -351,7 +353,7 @@ class ExecutorDaemon:
             loop.call_soon(lambda: self._take(event(run_id)))
             return
         if not self._run.is_leader_alive(run_id, pid):
-            os.close(descriptor)  # its pid is another process's now
+            os.close(descriptor)  # The pid was reused by another process.
             loop.call_soon(lambda: self._take(event(run_id)))
             return
 
@@ -417,7 +419,7 @@ class ExecutorDaemon:
         operation = effect.operation
         if _begins_learning(operation):
             self._learn(operation)
-        # which action an agent has for a reload is known when its meta-data is
+        # The name of the reload action comes from the agent's meta-data.
         is_reload = operation.agent.standard == "ocf" and operation.action in RELOADS
         if not (is_reload and self._traits.when_learned(described_as(operation), lambda: self._launch(effect))):
             self._launch(effect)
@@ -448,15 +450,15 @@ class ExecutorDaemon:
         return self._containers.launch(operation) if operation.container else self._finder.prepare(operation)
 
     def _learn(self, operation: Operation) -> None:
-        """See to it that the agent's meta-data is known when its operation has ended."""
+        """Start reading the agent's meta-data in parallel with its operation, unless it is cached."""
         agent, container = described_as(operation), operation.container
         if container and operation.action == "start":
-            self._traits.forget(agent)  # the container may be of another image by now
+            self._traits.forget(agent)  # The container's image may have changed.
         try:
             question = Operation("", operation.agent, "meta-data", 0, int(LIMIT_S * 1000), {}, container=container)
             launch = self._prepare(question)
         except AgentNotFound:
-            return  # the operation's result says so
+            return  # The operation's own result reports this.
         assert isinstance(launch, Launch), f"meta-data of {agent} needs a process"
         if run_id := self._traits.learn(agent, launch):
             asyncio.get_running_loop().call_later(LIMIT_S, self._traits_overdue, run_id)
@@ -465,7 +467,7 @@ class ExecutorDaemon:
         self._processes.spawn(run_id, launch, METADATA_BYTES)
 
     def _traits_overdue(self, run_id: int) -> None:
-        """The limit of a meta-data action; it may have ended long ago."""
+        """Kill a meta-data action that is still running at its timeout."""
         if self._traits.is_asked(run_id):
             self._signal(SignalGroup(run_id, signal.SIGKILL))
             self._traits.lost(run_id, f"its meta-data action did not end within {LIMIT_S:g} s")
@@ -479,7 +481,7 @@ class ExecutorDaemon:
         self._signal(SignalGroup(run_id, signal.SIGKILL))
 
     def _end_unnoted(self) -> None:
-        """No successor would find these: they have no note."""
+        """Kill the runs that have no record in the run directory, because the next executor could not find them."""
         for run_id, pid in self._groups.items():
             if run_id >= FIRST_QUESTION:
                 signal_group(pid, signal.SIGKILL)
@@ -534,14 +536,14 @@ class ExecutorDaemon:
         self._system_log.send(os.uname().nodename, note)
         stamp = datetime.now().astimezone().strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
         line = f"{stamp} {os.uname().nodename} lrmd[{os.getpid()}] {render(note)}\n"
-        with contextlib.suppress(OSError):  # a full disk is no reason to leave the resources alone
+        with contextlib.suppress(OSError):  # A full disk must not interrupt resource management.
             os.write(2, line.encode(errors="replace"))
 
 
 def _at_the_latest(
     event: AgentExited, operation: Operation, then: Callable[[], None], percent: int = 50
 ) -> Callable[[], None]:
-    """Do something once: when what is returned is called, or `percent` of the operation's time is over."""
+    """Return a function that calls `then` once. It also fires when `percent` of the operation's timeout has passed."""
     limit: list[asyncio.TimerHandle] = []
 
     def once() -> None:
@@ -555,37 +557,40 @@ def _at_the_latest(
 
 
 def _is_read_whole(operation: Operation) -> bool:
-    """Whether all of the output counts: meta-data, and what a fence agent tells the fencer, such as a list of nodes."""
+    """Return whether the complete output is needed: for meta-data, and for fence agent replies such as node lists."""
     asked = operation.agent.standard == "stonith" and not operation.resource
     return asked or operation.action in ("meta-data", "metadata")
 
 
 def _output_bytes(operation: Operation) -> int:
-    """How much of its output an agent is judged by. A version 1 script says there whether it runs."""
+    """Return the output limit for an operation.
+
+    Heartbeat version 1 scripts need more, as their output is the status.
+    """
     return METADATA_BYTES if _is_read_whole(operation) or operation.agent.standard == "heartbeat" else OUTPUT_BYTES
 
 
 def _needs_traits(operation: Operation) -> bool:
-    """Whether the history says of this operation which parameters need a restart, or are secret."""
+    """Return whether the operation's history entry lists the agent's non-reloadable and private parameters."""
     return bool(operation.resource and operation.agent.standard in WITH_PARAMETERS and operation.action in NEED_TRAITS)
 
 
 def _begins_learning(operation: Operation) -> bool:
-    """Whether the agent's meta-data is read beside it. The probe of a device runs no process, on any node."""
+    """Return whether to read meta-data alongside this operation. Probes of fence devices must start no process."""
     is_device = operation.agent.standard == STONITH
     return _needs_traits(operation) and not operation.interval_ms and (not is_device or operation.action == "start")
 
 
 def boottime() -> Milliseconds:
-    """Now, on the clock that goes on while the machine sleeps."""
+    """Return CLOCK_BOOTTIME in milliseconds, which includes time spent in suspend."""
     return Milliseconds(time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000)
 
 
 def take_lock(directories: NodeDirectories) -> IO[str] | None:
-    """Hold run/lrmd.lock as long as the returned file is open; None when another executor holds it.
+    """Lock lrmd.lock for as long as the returned file is open. Return None if another executor holds the lock.
 
-    The lock is what tells a supervisor that an executor of an earlier life is still at work. It is not inherited by
-    agents: what they start may outlive this process by far.
+    A new supervisor uses the lock to detect that an earlier executor is still running. Agents do not inherit it,
+    because the services that they start can outlive the executor.
     """
     directories.run.mkdir(parents=True, exist_ok=True)
     lock = open(directories.run / "lrmd.lock", "a", encoding="ascii")  # noqa: SIM115
@@ -594,7 +599,7 @@ def take_lock(directories: NodeDirectories) -> IO[str] | None:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             break
         except OSError:
-            # a supervisor that only tries the lock holds it for an instant
+            # A supervisor that tests the lock holds it briefly.
             time.sleep(LOCK_INTERVAL_S if attempt < LOCK_ATTEMPTS - 1 else 0)
     else:
         lock.close()

@@ -1,7 +1,7 @@
-"""What goes into the executor's core and what comes out of it.
+"""The events, effects and saved records of the executor's core.
 
-The shell (`daemon`) and the simulator perform the effects in the order of the list; that order is part of the
-contract: an operation is noted before it is spawned, a record is saved before anything relies on it.
+The daemon and the simulator must perform effects in list order: an operation is recorded before it is spawned, and
+state is saved before anything depends on it.
 """
 
 import msgspec
@@ -29,13 +29,13 @@ class SavedRecurring(msgspec.Struct, frozen=True):
     operation: Operation
     stamp: OrderStamp | None
     anchor: Milliseconds
-    """When the first execution was due: the grid that later ones stay on."""
+    """The due time of the first run. Later runs are due at whole intervals from it."""
     last_exit_code: int
     last_status: OperationStatus
 
 
 class SavedJob(msgspec.Struct, frozen=True):
-    """An accepted single operation that has no result yet."""
+    """An accepted non-recurring operation that has no result yet."""
 
     call_id: int
     operation: Operation
@@ -43,29 +43,29 @@ class SavedJob(msgspec.Struct, frozen=True):
 
 
 class AsStarted(msgspec.Struct, frozen=True):
-    """What a resource runs with, whatever the configuration says by now."""
+    """The agent and parameters with which a resource was started, regardless of later configuration changes."""
 
     agent: AgentName
     parameters: dict[str, str]
     meta: dict[str, str]
-    """CRM_meta_* values that tell which instance of a clone it is."""
+    """The CRM_meta_* values that identify the clone instance."""
     secrets_of: str
     call_id: int
-    """Of the operation that was given this; the shell keeps under it what parameters in files of the node said then."""
+    """The call that used these parameters. The daemon stores that call's secret values under this id."""
     has_run: bool = False
-    """It was seen running, so a probe with this that fails means that it is broken, and not that this is wrong."""
+    """Whether the resource was seen running. A failed probe then indicates a failure rather than wrong parameters."""
     stop_failed: bool = False
     ordered_next: bool = False
-    """A stop with this failed and the failure was cleaned up: the next one tries what is ordered."""
+    """Whether a failed stop was cleaned up, so that the next stop tries the requested parameters first."""
 
 
 class SavedResource(msgspec.Struct, frozen=True):
-    """All that is remembered of one resource."""
+    """The state of one resource, as saved in the run directory."""
 
     resource: str
     agent: AgentName
     parameters: dict[str, str]
-    """Those of the newest operation."""
+    """The parameters of the most recent operation."""
     meta: dict[str, str]
     stop_timeout_ms: int
     unknown: bool
@@ -75,12 +75,12 @@ class SavedResource(msgspec.Struct, frozen=True):
     pending: tuple[SavedJob, ...]
     """Queued or running, in order."""
     started: AsStarted | None = None
-    """None while it does not run, and in records of release 0.1.0."""
+    """None if the resource is stopped, and in records from release 0.1.0."""
     container: str = ""
 
 
 class SavedHead(msgspec.Struct, frozen=True):
-    """What is remembered of no resource in particular."""
+    """The executor's saved state that does not belong to any one resource."""
 
     next_call_id: int
     newest_stamp: OrderStamp | None
@@ -89,13 +89,13 @@ class SavedHead(msgspec.Struct, frozen=True):
 
 
 class UnfinishedOperation(msgspec.Struct, frozen=True):
-    """An operation that an earlier executor began and never saw the end of."""
+    """An operation that was in flight when the previous executor exited."""
 
     run_id: int
     call_id: int
     operation: Operation
     pid: int
-    """0: noted, but the agent was never let go."""
+    """0 if the operation was recorded but its agent never ran."""
     started: Milliseconds
     alive: bool
 
@@ -104,9 +104,9 @@ class UnfinishedOperation(msgspec.Struct, frozen=True):
 
 
 class Recovered(msgspec.Struct, frozen=True, tag=True):
-    """First event: what an earlier executor on this node left, all empty after a boot.
+    """The first event, with the state left by the previous executor. It is empty after a reboot.
 
-    The shell goes on to watch the leftovers that are alive and sends LeftoverGone for each.
+    The daemon watches the leftover processes that are still alive, and sends `LeftoverGone` for each.
     """
 
     head: SavedHead | None
@@ -114,33 +114,33 @@ class Recovered(msgspec.Struct, frozen=True, tag=True):
     active_order: tuple[str, ...]
     leftovers: tuple[UnfinishedOperation, ...]
     at: int
-    """Wall clock seconds."""
+    """A Unix time."""
 
 
 class LeftoverGone(msgspec.Struct, frozen=True, tag=True):
-    """A leftover's leader has exited; its exit code went to nobody."""
+    """Event: an agent started by the previous executor has exited. Its exit code is unknown."""
 
     run_id: int
     at: int
-    """Wall clock seconds."""
+    """A Unix time."""
 
 
 class SupervisorConnected(msgspec.Struct, frozen=True, tag=True):
-    """The connection to the messaging layer stands; its ViewState follows as ViewChanged."""
+    """Event: the executor has connected to the messaging layer. `ViewChanged` follows."""
 
 
 class SupervisorGone(msgspec.Struct, frozen=True, tag=True):
-    """The messaging layer died or can't be reached."""
+    """Event: the messaging layer has died or is unreachable."""
 
 
 class ViewChanged(msgspec.Struct, frozen=True, tag=True):
-    """The messaging layer says which view holds."""
+    """Event: the messaging layer reported the current membership view."""
 
     state: ViewState
 
 
 class CrmdConnected(msgspec.Struct, frozen=True, tag=True):
-    """A controller connected; whoever was connected before is gone."""
+    """Event: a controller connected, replacing any previous one."""
 
 
 class CrmdGone(msgspec.Struct, frozen=True, tag=True):
@@ -148,17 +148,17 @@ class CrmdGone(msgspec.Struct, frozen=True, tag=True):
 
 
 class CrmdMessage(msgspec.Struct, frozen=True, tag=True):
-    """The controller says something."""
+    """Event: a message arrived from the controller."""
 
     message: ControllerToExecutor
 
 
 class AgentExited(msgspec.Struct, frozen=True, tag=True):
-    """The leader of an operation has exited."""
+    """Event: an agent's main process has exited."""
 
     run_id: int
     exit_code: int
-    """As an OCF agent's (the shell has translated other classes' codes); meaningless with `signal`."""
+    """The exit code, already translated to OCF. It is meaningless if `signal` is set."""
     signal: int = 0
     """The signal that ended it, 0 for a normal exit."""
     output: str = ""
@@ -168,24 +168,24 @@ class AgentExited(msgspec.Struct, frozen=True, tag=True):
     exit_reason: str = ""
     exec_ms: int = 0
     started_at: int = 0
-    """Wall clock seconds."""
+    """A Unix time."""
     ended_at: int = 0
-    """Wall clock seconds."""
+    """A Unix time."""
     traits: AgentTraits | None = None
     error_lines: tuple[str, ...] = ()
 
 
 class AgentNotRun(msgspec.Struct, frozen=True, tag=True):
-    """The agent can't be started: not installed, no permission, no memory; or its end could not be observed."""
+    """Event: an agent could not be started, or its exit status could not be collected."""
 
     run_id: int
     exit_code: int
     status: OperationStatus
     reason: str
     at: int
-    """Wall clock seconds."""
+    """A Unix time."""
     is_lost: bool = False
-    """It ran, and nobody knows what came of it: `exit_code` and `status` mean nothing."""
+    """Whether the agent ran with an unknown result. `exit_code` and `status` are then meaningless."""
 
 
 class AgentsFound(msgspec.Struct, frozen=True, tag=True):
@@ -196,7 +196,7 @@ class AgentsFound(msgspec.Struct, frozen=True, tag=True):
 
 
 class ContainerDied(msgspec.Struct, frozen=True, tag=True):
-    """The first process of a bundle's container has ended."""
+    """Event: the init process of a bundle's container has exited."""
 
     resource: str
 
@@ -222,9 +222,9 @@ Event = (
 
 
 class NoteOperation(msgspec.Struct, frozen=True, tag=True):
-    """Write down in the run directory that this operation begins; comes before its SpawnAgent.
+    """Effect: record in the run directory that an operation is starting. It precedes `SpawnAgent`.
 
-    The shell adds pid, start time and process group before the agent is let go.
+    The daemon adds the pid and start time before it lets the agent run.
     """
 
     run_id: int
@@ -234,7 +234,7 @@ class NoteOperation(msgspec.Struct, frozen=True, tag=True):
 
 
 class ClearNote(msgspec.Struct, frozen=True, tag=True):
-    """The operation is over: remove its note."""
+    """Effect: remove a finished operation's record from the run directory."""
 
     run_id: int
 
@@ -245,18 +245,18 @@ class SpawnAgent(msgspec.Struct, frozen=True, tag=True):
     run_id: int
     operation: Operation
     secrets_since: int = 0
-    """Call id whose values are meant where parameters are kept in files of the node; 0: those that are there now."""
+    """The call id whose saved secret values to use, or 0 for the current values."""
 
 
 class SignalGroup(msgspec.Struct, frozen=True, tag=True):
-    """Send a signal to an operation's whole process group (of a leftover too)."""
+    """Effect: signal an operation's process group, even if the previous executor started it."""
 
     run_id: int
     signal: int
 
 
 class ReportResult(msgspec.Struct, frozen=True, tag=True):
-    """Send to the controller that is connected."""
+    """Effect: send a message to the connected controller."""
 
     message: ExecutorToController
 
@@ -274,19 +274,19 @@ class DropResource(msgspec.Struct, frozen=True, tag=True):
 
 
 class SaveHead(msgspec.Struct, frozen=True, tag=True):
-    """Replace the common record in the run directory."""
+    """Effect: save the executor's global state in the run directory."""
 
     head: SavedHead
 
 
 class SaveOrder(msgspec.Struct, frozen=True, tag=True):
-    """Write the order of start, oldest first, to disk."""
+    """Effect: save the list of active resources, in the order in which they were started."""
 
     active_order: tuple[str, ...]
 
 
 class FindAgents(msgspec.Struct, frozen=True, tag=True):
-    """Look which agents are installed. Answered with AgentsFound."""
+    """Effect: list the installed agents. The reply is `AgentsFound`."""
 
     request: int
     standard: str
@@ -294,19 +294,19 @@ class FindAgents(msgspec.Struct, frozen=True, tag=True):
 
 
 class ToSupervisor(msgspec.Struct, frozen=True, tag=True):
-    """Send to the messaging layer, where it is connected."""
+    """Effect: send the executor's state to the messaging layer, if it is connected."""
 
     message: ExecutorState
 
 
 class RebootNode(msgspec.Struct, frozen=True, tag=True):
-    """A resource could not be stopped on a node that must not run any: reboot it, where a watchdog is armed."""
+    """Effect: reboot the node, if a watchdog is armed, because a resource failed to stop during a self-stop."""
 
     reason: str
 
 
 class EndExecutor(msgspec.Struct, frozen=True, tag=True):
-    """End the process; nothing is active any more, or it can't be helped."""
+    """Effect: exit the executor, after all resources have stopped or failed to stop."""
 
     code: int
     reason: str

@@ -1,13 +1,14 @@
-"""The executor's core: one operation at a time in a resource, many resources at once, nothing lost, nothing stale.
+"""The executor's sans-I/O core, which runs operations serially per resource and in parallel across resources.
 
-The rules (docs/design/executor.md says why they are enough):
+docs/design/executor.md gives the safety argument. The rules are:
 
-- Orders are taken from the newest DC alone, whose stamp is on disk first. Without a DC only stops and cancels are.
-- An operation is noted before its agent runs, and its result is saved before it is reported: a successor finds one of
-  the two.
-- A result is repeated to each controller until one acknowledges it.
-- A resource is stopped and probed with the agent and the parameters that it runs with.
-- When the messaging layer dies, everything that may be active is stopped, in reverse order of start.
+- Requests are accepted only from the newest DC, whose stamp is saved first. Without a DC, only stops and cancellations
+  are accepted.
+- An operation is recorded before its agent runs, and its result is saved before it is reported. After a crash, the next
+  executor finds one or the other.
+- A result is resent to each new controller until one acknowledges it.
+- A resource is stopped and probed with the agent and parameters with which it was started.
+- If the messaging layer dies, all possibly active resources are stopped in reverse start order.
 """
 
 from typing import assert_never
@@ -79,7 +80,7 @@ _DOUBT_TIMER = "doubt:"
 
 
 class Executor:
-    """Takes events, returns effects; see `events` for both and docs/design/executor.md for why it is safe."""
+    """The executor's state machine, which turns the events in `lrmd.events` into effects."""
 
     def __init__(self, settings: ExecutorSettings | None = None) -> None:
         self._settings = settings or ExecutorSettings()
@@ -91,7 +92,7 @@ class Executor:
         self._turns = Turns(self._out, self._registry, self._runs, self._settings.max_parallel)
         self._timetable = Timetable(self._out, self._registry, self._turns, self._report)
         self._leftovers: set[int] = set()
-        """Run ids; only counted, never iterated."""
+        """The run ids inherited from the previous executor. The set is never iterated, so its order is irrelevant."""
         self._self_stop = SelfStop()
         self._stop_at = 0
         self._exiting = False
@@ -99,7 +100,7 @@ class Executor:
         self._attached = False
         self._told: ExecutorState | None = None
         self._wall = 0
-        """Newest wall clock seconds that an event brought; for reports that no process end dates."""
+        """The latest Unix time from any event. It dates reports that do not come from a process exit."""
         self._now = Milliseconds(0)
 
     @property
@@ -109,11 +110,11 @@ class Executor:
 
     @property
     def has_finished(self) -> bool:
-        """Whether a self-stop has run to its end."""
+        """Whether the executor has finished stopping all resources and is exiting."""
         return self._exiting
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Take one event; the effects are to be performed in their order."""
+        """Process an event and return effects, which must be performed in order."""
         self._now = now
         match event:
             case AgentExited() | AgentNotRun():
@@ -160,7 +161,7 @@ class Executor:
         self._out.clear()
         return effects
 
-    # what the controller says
+    # Messages from the controller
 
     def _message(self, message: object) -> None:
         match message:
@@ -191,7 +192,7 @@ class Executor:
             self._report(results.without_request(result))
 
     def _admit(self, message: Execute | Cancel | Forget, *, stops: bool) -> bool:
-        """Whether an order may be carried out; answers with Refused otherwise."""
+        """Return whether a request is accepted. If it is not, reply with `Refused`."""
         refusal = self._refusal(message.stamp, stops=stops)
         if refusal is not None:
             self._report(Refused(message.request, refusal.reason))
@@ -231,7 +232,7 @@ class Executor:
             return
         resource = self._registry.get(message.resource)
         if resource is not None:
-            # As in the CIB: what a history names, a policy engine takes for going on.
+            # The scheduler assumes that a recurring operation in the history is still active.
             resource.forget_recurring(message.action, message.interval_ms)
         recurring = resource.recurring.get((message.action, message.interval_ms)) if resource else None
         if resource is None or recurring is None:
@@ -254,12 +255,12 @@ class Executor:
         self._turns.add(resource, Forgetting(message.request, message.for_good))
 
     def _disown_requests(self) -> None:
-        """Request numbers belong to a connection; what goes on is reported to the next one without."""
+        """Clear the request numbers of unfinished work, because they are valid only on the old connection."""
         for resource in self._registry.all():
             resource.disown()
         self._once.disown()
 
-    # what is done
+    # Running operations
 
     def _begin_what_can(self) -> None:
         while (turn := self._turns.next(self._now)) is not None:
@@ -297,18 +298,18 @@ class Executor:
             if not job.reported:
                 step = as_started.next_step(job.step, job.operation, resource.started, outcome)
                 if step is not None:
-                    # the note of this step goes first: a successor must find one operation only
+                    # Clear this step's record first, so that a new executor never finds two.
                     self._out += effects
                     self._go_on(resource, job, step, outcome)
                     return
                 self._job_ended(resource, job, job.so_far if job.so_far and outcome.is_known else outcome)
-        # the note goes only when the result is saved: a crash in between must not lose both
+        # Clear the operation's record only after saving its result, so that a crash cannot lose both.
         self._out += effects
 
     def _go_on(
         self, resource: ResourceQueue, job: QueuedOperation, step: ExecutionStep, outcome: ExecutionOutcome
     ) -> None:
-        """A step of a job has ended and another is needed; what a probe has found out so far is kept."""
+        """Run the next step of a multi-step operation, keeping the findings of any earlier probe step."""
         if is_probe(job.operation):
             self._registry.track(resource, job, outcome)
         job.so_far = outcome if step is ExecutionStep.LOOK else None
@@ -336,7 +337,7 @@ class Executor:
         self._conclude(resource, job, outcome)
 
     def _forget_inside(self, container: str) -> None:
-        """What ran in a container has ended with it, whatever came of its own stop."""
+        """Discard the state of the resources in a stopped container, even if their own stops failed."""
         for inner in self._registry.inside(container):
             self._timetable.end_all(inner)
             self._turns.add(inner, Forgetting(0, with_container=True))
@@ -344,13 +345,13 @@ class Executor:
                 self._self_stop.failed.remove(inner.name)
 
     def _monitor_now(self, name: str) -> None:
-        """Its agent says what has happened, as it would at the end of the interval."""
+        """Run a resource's recurring operations now instead of at their next interval."""
         if (resource := self._registry.get(name)) is not None:
             for recurring in resource.recurring.values():
                 self._timetable.execute(resource, recurring, self._now)
 
     def _conclude(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
-        """Save a result, then tell it."""
+        """Save a result, then report it to the controller."""
         result = results.finished(job, outcome)
         resource.remember(result)
         self._registry.save(resource)
@@ -365,15 +366,15 @@ class Executor:
             self._answer_cancel(recurring)
             return
         if not outcome.is_known:
-            self._timetable.execute(resource, recurring, self._now)  # nothing was learnt: once more
+            self._timetable.execute(resource, recurring, self._now)  # The result was lost, so run it again.
             return
         if (outcome.exit_code, outcome.status) == (recurring.last_exit_code, recurring.last_status):
             return
         recurring.last_exit_code, recurring.last_status = outcome.exit_code, outcome.status
         job.request = recurring.request
         if recurring.last_change and outcome.started_at <= recurring.last_change:
-            # Its results share a call, so only this time orders them in a history: a failure in the same second as the
-            # success before it, or after the clock was set back, would count as over.
+            # Results of a recurring operation share a call id, so only this time orders them. A failure in the same
+            # second as the previous success, or after the clock was set back, would otherwise appear to be resolved.
             outcome = outcome._replace(started_at=recurring.last_change + 1)
         recurring.last_change = outcome.started_at
         self._conclude(resource, job, outcome)
@@ -402,7 +403,11 @@ class Executor:
             self._stop_everything(f"{self._self_stop.reason}, and the controller did not stop everything in time")
 
     def _look_later(self, *names: str) -> None:
-        """The policy engine has what is configured probed at once; of what is not, nobody else would ever hear."""
+        """Schedule the executor's own probe of resources whose state is unknown.
+
+        The scheduler probes configured resources promptly, but would never probe one that was removed from the
+        configuration.
+        """
         at = Milliseconds(self._now + self._settings.doubt_ms)
         self._out += [SetTimer(_DOUBT_TIMER + name, at) for name in names]
 
@@ -416,12 +421,12 @@ class Executor:
         self._order(resource, "self_probe", probe_of(resource, self._settings.self_stop_timeout_ms))
 
     def _order(self, resource: ResourceQueue, kind: JobKind, operation: Operation) -> None:
-        """Have something done that nobody else ordered."""
+        """Queue an operation that the executor initiates itself."""
         call_id = self._registry.new_call_id(self._gate.newest)
         self._turns.add(resource, QueuedOperation(kind, call_id, operation, None, 0, self._now))
 
     def _report_stuck(self, run: ProcessRun) -> None:
-        """Tell the result of an agent that can't be killed; its resource stays blocked until the process is gone."""
+        """Report a timeout for an agent that survived SIGKILL. Its resource stays blocked until the process exits."""
         operation = run.operation
         text = f"{operation.action} of {operation.resource or operation.agent} outlived SIGKILL; it is waited for"
         self._note("critical", "agent.stuck", text, resource=operation.resource, run=run.run_id)
@@ -431,7 +436,7 @@ class Executor:
                 self._job_ended(resource, job, results.stuck(run, self._now, job.begun_at, self._wall))
                 job.reported = True
 
-    # forgetting, recovery
+    # Recovery after a restart
 
     def _recovered(self, event: Recovered) -> None:
         self._wall = event.at
@@ -453,7 +458,7 @@ class Executor:
         self._look_later(*self._registry.doubtful())
 
     def _adopt(self, leftover: UnfinishedOperation, saved: SavedJob | None) -> None:
-        """Wait for what an earlier executor left running, or settle it when it is gone already."""
+        """Wait for an operation that the previous executor started, or report it as lost if it has already exited."""
         operation = leftover.operation
         self._out += self._runs.adopt(leftover.run_id, operation, leftover.started, self._now)
         self._leftovers.add(leftover.run_id)
@@ -461,17 +466,17 @@ class Executor:
             resource = self._registry.get(operation.resource) or self._registry.require(operation)
             recurring = resource.recurring.get((operation.action, operation.interval_ms))
             stamp = saved.stamp if saved else None
-            ordered = saved.operation if saved else operation  # the agent may have been given something else
+            ordered = saved.operation if saved else operation  # The agent may have run with other parameters.
             job = QueuedOperation("leftover", leftover.call_id, ordered, stamp, 0, self._now, recurring=recurring)
             job.begun_at = leftover.started
-            # one whose result was saved only lost the race for its note
+            # If the result was saved, the executor died just before it cleared the operation's record.
             known = leftover.call_id in {each.call_id for each in resource.history.values()}
             job.reported = known and saved is None and not operation.interval_ms
             self._turns.occupy(resource, job, leftover.run_id)
         if not leftover.alive:
             self._leftover_gone(leftover.run_id)
         elif not operation.resource:
-            # a fence agent without anybody who waits for its answer must not act later
+            # Kill an orphaned fence agent, so that it cannot fence a node later.
             self._out += self._runs.give_up(leftover.run_id, self._now)
 
     def _leftover_gone(self, run_id: int) -> None:
@@ -492,7 +497,7 @@ class Executor:
         self._out += effects
 
     def _settle(self, resource: ResourceQueue, job: QueuedOperation, reason: str, *, unknown: bool) -> None:
-        """Report an operation that has no result; `unknown`: only a probe can tell what the resource does now."""
+        """Report an operation that has no result. With `unknown`, the resource needs a probe to determine its state."""
         result = results.lost(job, reason, self._wall)
         if unknown:
             self._registry.lost(resource, job.operation)
@@ -503,7 +508,7 @@ class Executor:
         text = f"{job.operation.action} of {resource.name} has no result: {reason}"
         self._note("warning", "operation.unknown", text, resource=resource.name)
 
-    # the messaging layer, and stops that nobody ordered
+    # The messaging layer and the self-stop
 
     def _view_changed(self, state: ViewState) -> None:
         self._gate.view = state.number
@@ -524,7 +529,8 @@ class Executor:
         self._supervised = False
         self._gate.view = 0
         if self._self_stop.mode is not Mode.NORMAL:
-            self._self_stop.leave = frozenset()  # the node did not leave in good order: the peers count on a clean one
+            # The node did not leave cleanly, so its peers assume that nothing runs here.
+            self._self_stop.leave = frozenset()
             return
         reason = "the messaging layer died"
         self._note("critical", "supervisor.gone", "The messaging layer died: everything on this node is stopped")
@@ -536,7 +542,7 @@ class Executor:
             self._stop_everything(reason)
 
     def _stop_everything(self, reason: str) -> None:
-        """From here on only our own stops run; what waits in a queue is dropped and reported as such."""
+        """Begin stopping all resources without the DC. Queued requests are dropped and reported as not run."""
         if self._self_stop.mode is Mode.STOPPING:
             return
         self._self_stop.begin(reason)
@@ -553,7 +559,7 @@ class Executor:
                     self._report(Forgotten(job.request, resource.name, f"not forgotten: {reason}"))
 
     def _continue_self_stop(self) -> None:
-        """Stop the next resource when the last one is done; end the process when nothing is left."""
+        """Stop the next resource once the previous stop has finished, and exit when none remain."""
         if self._self_stop.mode is not Mode.STOPPING:
             return
         name = self._self_stop.next(self._registry.active)
@@ -572,7 +578,7 @@ class Executor:
             self._out.append(EndExecutor(1 if left else 0, reason))
 
     def _leave_running(self) -> None:
-        """What is not stopped here stays known to the next executor, which can't know what became of it meanwhile."""
+        """Mark the resources that are left running as unknown, so that they are probed under the next executor."""
         left = [name for name in self._registry.active if name in self._self_stop.leave]
         for name in left:
             self._registry.doubt(name)
@@ -586,12 +592,12 @@ class Executor:
         self._self_stop.failed.append(resource.name)
         resource.unknown = True
         if self._registry.is_active(resource.container):
-            return  # the stop of its container ends it
+            return  # Stopping its container stops it too.
         text = f"{resource.name} could not be stopped: {outcome.reason or f'exit code {outcome.exit_code}'}"
         self._note("critical", "self-stop.failed", text, resource=resource.name, rc=outcome.exit_code)
         self._out.append(RebootNode(f"{text} ({self._self_stop.reason})"))
 
-    # small things
+    # Helpers
 
     def _tell_supervisor(self) -> None:
         idle = self._registry.is_idle(self._self_stop.leave)

@@ -1,4 +1,4 @@
-"""What exit codes of agents and ends of operations are called. Source: what Pacemaker's tools and alerts say."""
+"""Display names of OCF exit codes and operation statuses, as in Pacemaker's tools and alerts."""
 
 CODE_WORDS = {
     0: "ok",
@@ -30,4 +30,4 @@ STATUS_WORDS = {
     10: "No fence device",
     11: "CIB secrets unavailable",
 }
-"""By `lrmd.messages.OperationStatus`."""
+"""Keyed by the values of `lrmd.messages.OperationStatus`."""

@@ -1,7 +1,7 @@
-"""Parameters whose values are in files of the node: what runs is stopped with the values that it was given.
+"""Saves the secret parameter values with which a resource was started, so that it is stopped with the same values.
 
-The file may have another value by then, or be gone. So the values are kept beside the record of the resource, in the
-run directory and with its modes, as long as the resource may be active. No result, log or message has them.
+A secret's file can change or be deleted while the resource runs. The values are therefore copied to the protected run
+directory for as long as the resource may be active. They never appear in results, logs or messages.
 """
 
 import msgspec
@@ -14,27 +14,27 @@ from lrmd.run_directory import KeptValues, RunDirectory
 
 
 class KeptSecrets:
-    """Knows the values by the call that they were given to, as `AsStarted.call_id` names it."""
+    """The secret values of active resources, identified by the call that used them (`AsStarted.call_id`)."""
 
     def __init__(self, finder: AgentFinder, directory: RunDirectory) -> None:
         self._finder = finder
         self._directory = directory
         self._kept: dict[str, KeptValues] = {}
-        """By resource, as in the run directory."""
+        """The values saved in the run directory, keyed by resource."""
         self._wanted: dict[str, int] = {}
-        """Resource to the call with whose values it runs."""
+        """Maps each resource to the id of the call whose values it runs with."""
         self._given: dict[int, dict[str, str]] = {}
-        """By call id, while its agent runs."""
+        """The values passed to running agents, keyed by call id."""
 
     def load(self) -> None:
-        """Take over what an earlier executor has kept."""
+        """Load the values that the previous executor saved."""
         self._kept = {each.resource: each for each in self._directory.load_values()}
         self._wanted = {each.resource: each.call_id for each in self._kept.values()}
 
     def fill(self, note: NoteOperation, operation: Operation, since: int) -> Operation:
-        """The operation with all values: those of call `since` as far as they are known, else today's.
+        """Return the operation with its secrets filled in: the saved values of call `since`, or else the current ones.
 
-        Raises SecretMissing.
+        Raise `SecretMissing` if a value is unavailable.
         """
         marked = [name for name, value in operation.parameters.items() if value == MARK]
         if not marked:
@@ -50,7 +50,7 @@ class KeptSecrets:
         return filled
 
     def saved(self, record: SavedResource) -> None:
-        """The record of a resource was written; it says with which call's values it runs, if with any."""
+        """Save or delete a resource's secret values to match the start parameters in its new record."""
         started = record.started
         if started is None or MARK not in started.parameters.values():
             self.dropped(record.resource)
@@ -59,13 +59,13 @@ class KeptSecrets:
         self._keep(record.resource)
 
     def dropped(self, resource: str) -> None:
-        """It does not run any more."""
+        """Delete the saved secret values of a resource."""
         self._wanted.pop(resource, None)
         if self._kept.pop(resource, None) is not None:
             self._directory.drop_values(resource)
 
     def ended(self, note: NoteOperation) -> None:
-        """An agent has ended, and its result is saved."""
+        """Discard a finished call's values from memory, after its result was saved."""
         self._given.pop(note.call_id, None)
 
     def _keep(self, resource: str) -> None:

@@ -1,4 +1,4 @@
-"""What an agent wrote to the log: most of them name a cause there, and exit with nothing but a code."""
+"""Extracts a failure reason from the log, because most agents log the cause but set no exit reason."""
 
 import os
 import re
@@ -13,21 +13,21 @@ _LENGTH_MAX = 200
 _STAMP = re.compile(
     r"\[?\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d[.,]?\d*(?: [A-Z]{3,4})?\]?\s*(?:\[\w+\]\s*)?(?:\d+#\d+:\s*)?"
 )
-"""When a service said it, and which of its processes did."""
+"""Matches the timestamp and process prefix of a service's log line."""
 _NO_FAILURES = (OcfExit.OK, OcfExit.NOT_RUNNING, OcfExit.RUNNING_PROMOTED)
 
 
 def logged_reason(log: str, pid: int, operation: Operation, exit_code: int, *, too_late: bool) -> str:
-    """The last error that the agent of a failed operation logged; empty where there is none.
+    """Return the last error that the agent of a failed operation logged, or an empty string.
 
-    `pid`: its process, `too_late`: it was ended for that.
+    `pid` is the agent's process. `too_late` means that it was killed for exceeding its timeout.
     """
-    # Whoever may read the CIB sees it: an agent that has secrets could let one slip.
+    # The reason is visible to every reader of the CIB, and an agent could log a secret.
     if not (too_late or exit_code not in _NO_FAILURES) or MARK in operation.parameters.values():
         return ""
     words = _last_error(log, pid)
     if too_late and words.startswith("command failed:"):
-        return ""  # what an agent tries again and again while it waits, and no cause
+        return ""  # This comes from the agent's retry loop and is not the cause.
     if words and too_late:
         return f"{operation.action} did not complete within {operation.timeout_ms} ms; its agent logged: {words}"
     return words
@@ -47,14 +47,13 @@ def _last_error(log: str, pid: int) -> str:
     found = _messages(log, pid, b"ERROR|CRIT")
     if not found:
         return ""
-    # A service's own lines were made one by the agent. The first is the cause, and what differs at each attempt says
-    # nothing.
+    # The agent joined the service's log lines. Use the first, which is the cause, without its varying timestamp.
     said = [part.strip() for part in _STAMP.split(printable(found[-1].decode(errors="replace")))]
     return next((part for part in said if part), "")[:_LENGTH_MAX]
 
 
 def _end_of(log: str) -> bytes:
-    """It may be a pipe or a device, which are not read: that could take what others wait for, or for ever."""
+    """Return the end of a log file. Pipes and devices are skipped, as reading could block or consume their data."""
     try:
         descriptor = os.open(log, os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC)
     except OSError:

@@ -1,4 +1,4 @@
-"""What crmd and lrmd tell each other over the lrmd socket."""
+"""The messages between the controller (crmd) and the executor (lrmd)."""
 
 from enum import IntEnum
 
@@ -43,12 +43,11 @@ class OperationStatus(IntEnum):
 
 
 class OrderStamp(msgspec.Struct, frozen=True, order=True):
-    """Who ordered it, and when in the cluster's history; compared field by field, the view first.
+    """Identifies the DC, term and transition that issued a request. Stamps compare field by field, view first.
 
-    `round` is the election round within the view (a DC whose crmd died is replaced in the same view).
-
-    View 0 stands for no DC at all: the node's own controller stops something by itself (its node is in no view, or
-    leaves without a DC). Only `stop` and Cancel may carry it; they are taken outside a view too.
+    `round` is the election round, since a DC whose crmd died is replaced within the same view. View 0 marks a request
+    from the local controller without a DC. Only stops and cancellations may use it, and they are accepted even outside
+    a view.
     """
 
     view: int
@@ -69,7 +68,7 @@ class AgentName(msgspec.Struct, frozen=True, order=True):
 
 
 class Operation(msgspec.Struct, frozen=True):
-    """One operation of one resource, complete: nothing else is needed to run it."""
+    """One operation on one resource, with all the information needed to run it."""
 
     resource: str
     agent: AgentName
@@ -82,51 +81,53 @@ class Operation(msgspec.Struct, frozen=True):
     parameters: dict[str, str]
     """The resource's instance attributes, names as in the CIB (OCF_RESKEY_ is added by lrmd)."""
     meta: dict[str, str] = {}
-    """CRM_meta_* values, names complete."""
+    """The CRM_meta_* values, under their full names."""
     start_delay_ms: int = 0
     transition_key: str = ""
     """`action:transition:expected-rc:uuid`; kept with the result."""
     secrets_of: str = ""
-    """Whose values are meant where parameters are kept in files of the node; empty: those of `resource`."""
+    """The resource whose stashed secrets to use. Empty means `resource`."""
     container: str = ""
-    """The resource of this executor that is the container in which the agent runs; see `outer_name`."""
+    """The id of the container resource in which the agent runs, if any. See `outer_name`."""
 
 
 def outer_name(resource: str, node: str) -> str:
-    """What an executor calls a resource on the node of a bundle, several of which may be on one host."""
+    """Return `RESOURCE@NODE`, the executor's name for a bundled resource. One host can run several replicas."""
     return f"{resource}@{node}"
 
 
 def inner_name(name: str) -> tuple[str, str]:
-    """Resource and node of such a name; the node is empty for all others."""
+    """Split `RESOURCE@NODE` into its parts. The node is empty for a resource outside a bundle."""
     resource, _, node = name.partition("@")
     return resource, node
 
 
 class AgentTraits(msgspec.Struct, frozen=True):
-    """What an agent's meta-data says about its parameters, as far as it matters when one of them changes."""
+    """The parameters that an agent's meta-data declares as non-reloadable or private."""
 
     restart_parameters: tuple[str, ...] | None = None
-    """Those that the agent can't take over by a reload; None: it can't reload at all."""
+    """The parameters whose change requires a restart. None if the agent cannot reload at all."""
     private_parameters: tuple[str, ...] = ()
-    """Those that hold secrets."""
+    """The parameters that hold secrets."""
 
 
 # crmd -> lrmd
 
 
 class Hello(msgspec.Struct, frozen=True, tag=True):
-    """First message. Answered with ResourceTable; unreported results follow as Finished."""
+    """A client's first message. The reply is `ResourceTable`, followed by `Finished` for each unacknowledged result."""
 
     client: str
     generation: int = 0
-    """The life of the node for which the table is wanted; the supervisor's word of it may come later. 0: not known."""
+    """The node's current incarnation, which the executor may not have received from the supervisor yet. 0 if
+    unknown.
+    """
 
 
 class Execute(msgspec.Struct, frozen=True, tag=True):
-    """Run it (after what is queued for the same resource). Answered with Accepted or Refused, later Finished.
+    """Queue an operation for its resource. The reply is `Refused`, or `Accepted` and later `Finished`.
 
-    A recurring operation with the same resource, action and interval replaces the old one.
+    A recurring operation replaces an existing one with the same resource, action and interval.
     """
 
     request: int
@@ -146,13 +147,13 @@ class Cancel(msgspec.Struct, frozen=True, tag=True):
 
 
 class Forget(msgspec.Struct, frozen=True, tag=True):
-    """Drop the history of a resource (lrm_delete), and all else unless it may be active. Answered with Forgotten."""
+    """Delete a resource's history (lrm_delete), and all its state unless it may be active. The reply is `Forgotten`."""
 
     request: int
     stamp: OrderStamp
     resource: str
     for_good: bool = False
-    """Even if it may be active: somebody looks after what is left running. It is not stopped here any more."""
+    """Delete the state even if the resource may be active. The executor then never stops it."""
 
 
 class RunOnce(msgspec.Struct, frozen=True, tag=True):
@@ -167,11 +168,11 @@ class RunOnce(msgspec.Struct, frozen=True, tag=True):
     timeout_ms: int
     parameters: dict[str, str] = {}
     secrets_of: str = ""
-    """The fencing device whose values are meant where parameters are kept in files of the node."""
+    """The fence device whose stashed secrets to use."""
 
 
 class KillOnce(msgspec.Struct, frozen=True, tag=True):
-    """Give up on a RunOnce: kill its process group."""
+    """Abort a `RunOnce` by killing its process group."""
 
     request: int
 
@@ -183,7 +184,7 @@ class Acknowledge(msgspec.Struct, frozen=True, tag=True):
 
 
 class ListAgents(msgspec.Struct, frozen=True, tag=True):
-    """Which agents are installed; empty strings match all. Answered with Agents."""
+    """List the installed agents. An empty filter matches all. The reply is `Agents`."""
 
     request: int
     standard: str = ""
@@ -199,10 +200,10 @@ ERROR_LINE_LENGTH = 300
 
 
 class Finished(msgspec.Struct, frozen=True, tag=True):
-    """One execution ended. For a recurring operation: the first one, and each whose result differs from the last."""
+    """The result of an operation. A recurring operation reports its first result and then only changes."""
 
     request: int
-    """The request that ordered it; 0 when reported to a crmd that did not order it."""
+    """The number of the original request, or 0 if it did not come from this controller."""
     call_id: int
     operation: Operation
     stamp: OrderStamp | None
@@ -218,42 +219,42 @@ class Finished(msgspec.Struct, frozen=True, tag=True):
     exec_ms: int
     queue_ms: int
     traits: AgentTraits | None = None
-    """None: the operation needs none, or the agent's meta-data could not be had in time."""
+    """None if the operation needs no traits, or the agent's meta-data was not available in time."""
     outdated: bool = False
-    """It is of an earlier life of this node: a failure counts, but it says nothing of the resource as it is now."""
+    """Whether the result is from an earlier incarnation. A failure still counts, but the state may have changed."""
     error_lines: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
     """The last output of a failed agent, container or unit, with secrets masked. Other results omit the field."""
 
     def answered(self, *codes: int) -> bool:
-        """Whether the agent itself ended with one of these; beside another status the code is not its word."""
+        """Return whether the agent ran to completion and exited with one of these codes."""
         return self.status is OperationStatus.DONE and self.exit_code in codes
 
     @property
     def succeeded(self) -> bool:
-        """Whether the agent did what was asked."""
+        """Whether the agent completed with exit code 0."""
         return self.answered(OcfExit.OK)
 
     @property
     def says_stopped(self) -> bool:
-        """Whether the resource is known not to be active after it."""
+        """Whether this result shows that the resource is stopped."""
         action = self.operation.action
         return (action == "stop" and self.succeeded) or (action == "monitor" and self.answered(OcfExit.NOT_RUNNING))
 
     @property
     def was_cancelled(self) -> bool:
-        """Whether nothing was executed."""
+        """Whether the operation was cancelled instead of being run."""
         return self.status is OperationStatus.CANCELLED
 
 
 class Accepted(msgspec.Struct, frozen=True, tag=True):
-    """The order is queued under this call id."""
+    """The request was accepted and queued under this call id."""
 
     request: int
     call_id: int
 
 
 class Refused(msgspec.Struct, frozen=True, tag=True):
-    """The order was not taken: stale stamp, no view, settling leftovers, or leaving."""
+    """The request was rejected, for example because its stamp is stale or the node is leaving the cluster."""
 
     request: int
     reason: str
@@ -286,7 +287,7 @@ class Agents(msgspec.Struct, frozen=True, tag=True):
 
 
 class RecurringState(msgspec.Struct, frozen=True):
-    """A recurring operation that is going on."""
+    """An active recurring operation and its last result."""
 
     call_id: int
     operation: Operation
@@ -295,20 +296,20 @@ class RecurringState(msgspec.Struct, frozen=True):
 
 
 class ResourceState(msgspec.Struct, frozen=True):
-    """What lrmd knows of one resource: its history, as a join request carries it."""
+    """The executor's state and history of one resource, as sent to the DC during a join."""
 
     resource: str
     agent: AgentName
     history: tuple[Finished, ...]
-    """Last result of each action and interval, by call id (a failed one beside the last good one)."""
+    """The last expected and the last failed result of each action and interval, sorted by call id."""
     recurring: tuple[RecurringState, ...]
     in_flight: tuple[Operation, ...]
     unknown: bool
-    """An operation was cut off with an lrmd that died; only a probe can tell the state."""
+    """Whether a probe is needed to determine the state, as after an executor died during an operation."""
 
 
 class ResourceTable(msgspec.Struct, frozen=True, tag=True):
-    """Answer to Hello: everything known here; `active_order` is the order of start, oldest first."""
+    """The reply to `Hello`, with the state of all resources. `active_order` lists the active ones in start order."""
 
     resources: tuple[ResourceState, ...]
     active_order: tuple[str, ...]

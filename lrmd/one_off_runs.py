@@ -1,4 +1,4 @@
-"""Runs outside any resource's history: fence agents and meta-data."""
+"""Agent runs that are not part of any resource's history: fencing actions and meta-data queries."""
 
 from dataclasses import dataclass
 
@@ -12,12 +12,12 @@ from lrmd.running_agents import ProcessRuns
 @dataclass(slots=True)
 class _Once:
     request: int
-    """0 when nobody waits for the answer any more."""
+    """0 if the requesting controller has disconnected."""
     killed: bool = False
 
 
 class OnceRuns:
-    """They need no stamp and no queue; fencing must never wait behind resources."""
+    """Tracks `RunOnce` requests. They need no stamp and bypass the queues, so fencing never waits for resources."""
 
     def __init__(self, runs: ProcessRuns) -> None:
         self._runs = runs
@@ -27,7 +27,7 @@ class OnceRuns:
         return len(self._once)
 
     def begin(self, message: RunOnce, now: Milliseconds) -> list[Effect]:
-        """Start one."""
+        """Start the requested agent run."""
         operation = Operation(
             "", message.agent, message.action, 0, message.timeout_ms, message.parameters, secrets_of=message.secrets_of
         )
@@ -36,7 +36,7 @@ class OnceRuns:
         return effects
 
     def kill(self, request: int, now: Milliseconds) -> list[Effect]:
-        """Give up on one, if it is still going on; its answer comes when it is gone."""
+        """Kill a run if it is still active. The reply is sent when the process has exited."""
         for run_id, once in self._once.items():
             if once.request == request and not once.killed:
                 once.killed = True
@@ -44,12 +44,12 @@ class OnceRuns:
         return []
 
     def disown(self) -> None:
-        """The client is gone; what runs goes on, its answer goes to nobody."""
+        """Discard the replies to all current runs, because the controller has disconnected. The runs continue."""
         for once in self._once.values():
             once.request = 0
 
     def ended(self, event: AgentExited | AgentNotRun, outcome: ExecutionOutcome) -> Ran | None:
-        """The answer for a run that ended, if it is one of ours and somebody waits for it."""
+        """Return the reply for a finished run, or None if it is not a `RunOnce` or its requester has disconnected."""
         once = self._once.pop(event.run_id, None)
         if once is None or not once.request:
             return None

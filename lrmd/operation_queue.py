@@ -1,4 +1,4 @@
-"""Whose turn it is: a resource does one thing at a time, in the order in which it was asked."""
+"""Queues operations so that each resource runs one at a time, in request order."""
 
 from msgspec.structs import replace
 
@@ -17,11 +17,11 @@ _TIMER = "delay:"
 
 
 class Turns:
-    """Owns the queues of the resources, and which run belongs to which resource.
+    """Dispatches jobs from the per-resource queues, and tracks which run belongs to which resource.
 
-    Safety: no two agents work on one resource. A job is handed out only where nothing runs, counts as running from that
-    moment on, and `release` alone ends this, when its process is gone. What an earlier executor has left running is put
-    there (`occupy`) before anything new has its turn.
+    Safety: two agents never work on the same resource. A job is dispatched only if its resource is idle, and counts as
+    running until `release` is called after its process has exited. Operations inherited from the previous executor are
+    registered with `occupy` before any new job is dispatched.
     """
 
     def __init__(self, out: list[Effect], registry: Registry, runs: ProcessRuns, max_parallel: int) -> None:
@@ -31,12 +31,12 @@ class Turns:
         self._runs = runs
         self._max_parallel = max_parallel
         self._startable: dict[str, ResourceQueue] = {}
-        """Resources that may have something to begin, by name, those that have waited longest first."""
+        """Resources that may have a job ready, longest waiting first."""
         self._owners: dict[int, ResourceQueue] = {}
-        """Run id to the resource whose `running` it is."""
+        """Maps each run id to its resource."""
 
     def add(self, resource: ResourceQueue, job: QueuedOperation | Forgetting) -> None:
-        """Have it done when all that was asked of this resource before is done."""
+        """Append a job to a resource's queue."""
         if isinstance(job, QueuedOperation) and resource.container and not job.operation.container:
             # A controller that stops a resource without a history does not know its container.
             job.operation = replace(job.operation, container=resource.container)
@@ -45,7 +45,7 @@ class Turns:
             self._startable[resource.name] = resource
 
     def next(self, now: Milliseconds) -> tuple[ResourceQueue, QueuedOperation | Forgetting] | None:
-        """What is to be done now, for the caller to do at once; None when everything else has to wait."""
+        """Dequeue the next job that can start, or return None. The caller must start it immediately."""
         while self._startable:
             resource = next(iter(self._startable.values()))
             if resource.running is None and resource.queue:
@@ -66,13 +66,13 @@ class Turns:
         return None
 
     def timer(self, name: str) -> None:
-        """A timer of ours fired: the first in a queue need not wait any longer."""
+        """Handle the expiry of a start-delay, after which the resource's next job can start."""
         resource = self._registry.get(name.removeprefix(_TIMER))
         if resource is not None:
             self._startable[resource.name] = resource
 
     def run(self, resource: ResourceQueue, job: QueuedOperation, step: ExecutionStep, now: Milliseconds) -> None:
-        """Run the agent for a job that begins or goes on; all its steps share one time limit."""
+        """Start the agent for one step of a job. All steps share the job's timeout."""
         started = resource.started if step in (ExecutionStep.STARTED, ExecutionStep.LOOK) else None
         operation = as_started.given(job.operation, step, resource.started)
         if started is not None and operation.action == "stop":
@@ -84,18 +84,18 @@ class Turns:
         self._out += effects
 
     def occupy(self, resource: ResourceQueue, job: QueuedOperation, run_id: int) -> None:
-        """This run is what the resource does now."""
+        """Mark a resource as busy with the given job and run."""
         job.run_id = run_id
         resource.running = job
         self._owners[run_id] = resource
 
     def owner(self, run_id: int) -> tuple[ResourceQueue, QueuedOperation] | None:
-        """The resource that a run belongs to, and the job."""
+        """Return the resource and job of a run, or None."""
         resource = self._owners.get(run_id)
         return (resource, resource.running) if resource is not None and resource.running is not None else None
 
     def release(self, run_id: int) -> tuple[ResourceQueue, QueuedOperation] | None:
-        """A run's process is gone: the next in the queue has its turn, unless this job goes on with another run."""
+        """Mark a resource as idle after a run's process has exited, and return the resource and its job."""
         owner = self.owner(run_id)
         if owner is not None:
             resource, _ = owner
@@ -106,11 +106,11 @@ class Turns:
 
     @property
     def are_over(self) -> bool:
-        """Whether nothing runs but what was given up and can't be ended."""
+        """Whether no agent is running, apart from those that survived SIGKILL."""
         return all(resource.is_stuck for resource in self._owners.values())
 
     def _note_changes(self, operation: Operation, changed: tuple[str, ...]) -> None:
-        """Names only: values may be secret."""
+        """Log the names of the parameters that changed since the start. The values may be secret."""
         if changed:
             text = f"{operation.resource} is stopped with what it was started with; changed since: {', '.join(changed)}"
             self._out.append(Note("info", "operation.as_started", text, {"resource": operation.resource}))

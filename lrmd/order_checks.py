@@ -1,37 +1,36 @@
-"""Which orders are still good: the gate that keeps out what a DC of the past has sent."""
+"""Rejects stale requests from a former DC, view or transition."""
 
 from typing import NamedTuple
 
 from lrmd.messages import OrderStamp
 
 LOCAL_VIEW = 0
-"""A stamp of this view is no DC's: the node's own controller stops something by itself."""
+"""The view number in stops that the local controller requests without a DC."""
 
 
 class Refusal(NamedTuple):
-    """Why an order is not taken."""
+    """The reason why a request is rejected."""
 
     stale: bool
-    """Ordered by a DC, a view or a transition of the past."""
+    """Whether the request came from a former DC, view or transition."""
     reason: str
 
 
 class OrderGate:
-    """Lets through only orders that are not older than the newest one seen.
+    """Accepts only requests whose stamp is at least as new as the newest one seen.
 
-    Safety: two DCs can exist at the same time only in different (view, round) pairs, because every member accepts one
-    DC for each pair. An order of a later pair closes the gate for all earlier ones, and a view that the messaging
-    layer has installed closes it for the orders of earlier views. So once this node has taken anything from a new DC,
-    nothing that the old one still has in flight can start here.
+    Safety: two DCs can coexist only with different (view, round) pairs, because each member accepts one DC per pair. A
+    request with a later pair blocks all earlier pairs, and a newly installed view blocks all earlier views. Once this
+    node has accepted a request from a new DC, no delayed request from the old DC can start here.
     """
 
     def __init__(self) -> None:
         self.newest: OrderStamp | None = None
         self.view = 0
-        """Number of the view that holds here; 0 outside any view."""
+        """The number of this node's current view, or 0 if it is in none."""
 
     def refusal(self, stamp: OrderStamp, *, stops: bool) -> Refusal | None:
-        """Why this order must not be taken; None when it may be. `stops`: it can only end something."""
+        """Return the reason to reject a request, or None. `stops` means that the request cannot start anything."""
         if stamp.view == LOCAL_VIEW:
             return None if stops else Refusal(stale=False, reason="an order without a view may only stop a resource")
         if self.view == 0:
@@ -41,7 +40,7 @@ class OrderGate:
         return self._compared_to_newest(stamp)
 
     def pass_through(self, stamp: OrderStamp) -> bool:
-        """Remember an order that was not refused; true when the newest stamp changed."""
+        """Record the stamp of an accepted request, and return whether it is newer than all before."""
         if stamp.view == LOCAL_VIEW or (self.newest is not None and _key(stamp) <= _key(self.newest)):
             return False
         self.newest = stamp

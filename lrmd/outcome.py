@@ -1,4 +1,4 @@
-"""How an execution ended."""
+"""The outcome of one agent run."""
 
 from typing import NamedTuple
 
@@ -6,12 +6,12 @@ from lrmd.messages import AgentTraits, OperationStatus
 
 
 def printable(text: str) -> str:
-    """What may go into a log or to a terminal: agents may say anything, escape sequences included."""
+    """Replace unprintable characters in agent output with spaces, so that it is safe for logs and terminals."""
     return "".join(character if character.isprintable() else " " for character in text)
 
 
 class ExecutionOutcome(NamedTuple):
-    """How an execution ended, whoever asked for it."""
+    """The exit code, status, output and timing of one agent run."""
 
     exit_code: int
     status: OperationStatus
@@ -19,8 +19,11 @@ class ExecutionOutcome(NamedTuple):
     output: str
     exec_ms: int
     started_at: int
-    """Wall clock seconds."""
+    """A Unix time."""
     traits: AgentTraits | None = None
     is_known: bool = True
-    """False: it was lost, and the rest means nothing. No exit code says that: an agent may exit with any."""
+    """False if the result was lost, which makes the other fields meaningless.
+
+    Agents can use any exit code, so none can signal this.
+    """
     error_lines: tuple[str, ...] = ()

@@ -1,8 +1,7 @@
-"""Programs that wait at their gate, started without a copy of this process.
+"""Starts external agents with vfork, blocked until the executor has recorded their pid.
 
-A fork copies the page tables, and then each page that either side writes to. The kernel's short way to a new program
-(vfork) needs neither, but the program begins at once. So what begins is a shell that waits at the gate, and then
-becomes the agent.
+vfork avoids copying page tables and pages, but must execute a program immediately. That program is a shell, which waits
+on the gate pipe and then executes the agent.
 """
 
 import os
@@ -13,7 +12,7 @@ from lrmd.agent_requests import AgentCommand
 
 SHELL = "/bin/sh"
 SIGNALS = (signal.SIGPIPE, signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGCHLD)
-"""Those that an agent finds as they are by default."""
+"""The signals that are reset to their default action for agents."""
 
 _GATE = 3
 _WAIT = f'read -r pacekeeper_gate <&{_GATE} || exit 1; exec "$@" {_GATE}<&-'
@@ -21,9 +20,9 @@ _LINE_BYTES = 256
 
 
 def is_simple(wanted: AgentCommand) -> bool:
-    """Whether a shell would become just that.
+    """Return whether a shell can execute the command without changing its behaviour.
 
-    It passes on no variable whose name it can't have, and has exit codes of its own for what can't be executed.
+    A shell drops variables with unusual names, and uses its own exit codes for programs that it cannot execute.
     """
     if wanted.module or wanted.rights is not None or not all(_is_variable(name) for name in wanted.environment):
         return False
@@ -42,7 +41,7 @@ def _is_variable(name: str) -> bool:
 
 
 def begin(wanted: AgentCommand, standard: Sequence[int], gate: int) -> int:
-    """Start it with these three descriptors, as the leader of its session and group; its pid. Raises OSError."""
+    """Spawn the agent in a new session, with `standard` as stdin, stdout and stderr, and return its pid."""
     return os.posix_spawn(
         SHELL,
         [SHELL, "-c", _WAIT, SHELL, *wanted.argv],

@@ -1,4 +1,4 @@
-"""Recurring operations: each on the grid that begins with its first execution."""
+"""Schedules recurring operations at fixed intervals from their first run."""
 
 from collections.abc import Callable
 
@@ -15,20 +15,21 @@ _TIMER = "recurring:"
 
 
 class Timetable:
-    """Owns the timers of recurring operations: each has exactly one, from `add` or `resume` to `end`.
+    """Manages the timers of recurring operations. Each has exactly one, from `add` or `resume` until `end`.
 
-    At most one execution of each waits or runs, so an agent that is slower than its interval can't fill the queue.
+    At most one run per operation is queued or in flight, so an agent that is slower than its interval cannot fill the
+    queue.
     """
 
     def __init__(self, out: list[Effect], registry: Registry, turns: Turns, report: Callable[[Finished], None]) -> None:
-        """`out` is the executor's list of effects, `report` tells the controller."""
+        """`out` is the executor's list of effects, and `report` sends a result to the controller."""
         self._report = report
         self._out = out
         self._registry = registry
         self._turns = turns
 
     def add(self, resource: ResourceQueue, recurring: Recurring, now: Milliseconds) -> None:
-        """Begin with a recurring operation, in the place of an older one of its action and interval."""
+        """Start a recurring operation, replacing any with the same action and interval."""
         if (old := resource.recurring.get(recurring.key)) is not None:
             self.end(resource, old)
         resource.recurring[recurring.key] = recurring
@@ -37,11 +38,11 @@ class Timetable:
             self.execute(resource, recurring, now)
 
     def resume(self, resource: ResourceQueue, recurring: Recurring, now: Milliseconds) -> None:
-        """Go on with the next instant of the grid: nothing is repeated, nothing is skipped but what is past."""
+        """Resume a recurring operation at its next due time after a restart. Missed runs are skipped."""
         following = next_on_grid(recurring.anchor, recurring.operation.interval_ms, now)
         self._out.append(SetTimer(_timer(resource, recurring), following))
         if recurring.last_status is OperationStatus.PENDING:
-            # its first result is still owed to whoever ordered it
+            # The DC is still waiting for the first result.
             self.execute(resource, recurring, now)
 
     def execute(self, resource: ResourceQueue, recurring: Recurring, now: Milliseconds) -> None:
@@ -57,21 +58,21 @@ class Timetable:
             self._turns.add(resource, job)
 
     def end(self, resource: ResourceQueue, recurring: Recurring) -> None:
-        """No execution begins any more. One in flight is waited for, its result counts for nothing."""
+        """Cancel a recurring operation. A run in flight may finish, but its result is discarded."""
         del resource.recurring[recurring.key]
         recurring.cancelled = True
         self._out.append(CancelTimer(_timer(resource, recurring)))
         resource.unqueue(recurring)
-        if recurring.last_status is OperationStatus.PENDING:  # whoever ordered it waits for its first result
+        if recurring.last_status is OperationStatus.PENDING:  # The DC is waiting for the first result.
             self._report(without_result(recurring.request, recurring.call_id, recurring.operation))
 
     def end_all(self, resource: ResourceQueue, but_expecting: OcfExit | None = None) -> None:
-        """End those of a resource, except for what expects this exit code."""
+        """Cancel a resource's recurring operations, except those that expect the exit code `but_expecting`."""
         for recurring in resource.recurring_but_expecting(but_expecting):
             self.end(resource, recurring)
 
     def timer(self, name: str, now: Milliseconds) -> None:
-        """A timer of ours fired: an execution is due."""
+        """Queue the run of the recurring operation whose timer fired."""
         action, interval, resource_name = name.removeprefix(_TIMER).split(":", 2)
         resource = self._registry.get(resource_name)
         recurring = resource.recurring.get((action, int(interval))) if resource else None
@@ -85,9 +86,9 @@ def is_recurring_timer(name: str) -> bool:
 
 
 def next_on_grid(anchor: Milliseconds, interval_ms: int, now: Milliseconds) -> Milliseconds:
-    """The first instant after `now` on the grid anchor, anchor + interval, anchor + 2 intervals, …
+    """Return the first time after `now` that is a whole number of intervals from `anchor`.
 
-    An execution that takes longer than its interval skips instants; it never shifts them.
+    A run that outlasts its interval causes due times to be skipped, never shifted.
     """
     if now < anchor:
         return anchor

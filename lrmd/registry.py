@@ -1,4 +1,4 @@
-"""What is known of the resources of this node, and the order in which they were started; both outlive the process."""
+"""The state and start order of this node's resources, both of which survive a restart of the executor."""
 
 import msgspec
 
@@ -21,10 +21,9 @@ from lrmd.resource import QueuedOperation, ResourceQueue
 
 
 class Registry:
-    """Owns the rule that whatever may be active here is in the order of start, in memory and on disk.
+    """Tracks the node's resources. Every resource that may be active is in the start order, in memory and on disk.
 
-    `out` is the executor's list of effects; saves are appended there at the moment of the change, so that they come
-    before what relies on them.
+    Each change appends a save effect to `out`, the executor's effect list, before any effect that depends on it.
     """
 
     def __init__(self, out: list[Effect]) -> None:
@@ -35,18 +34,17 @@ class Registry:
         self.generation = 0
         self._next_call_id = 1
         self._nested = False
-        """Whether any resource was ever in a container: other nodes do not search at each stop."""
+        """Whether any resource has run in a container. If not, stops skip the search for nested resources."""
 
     def get(self, name: str) -> ResourceQueue | None:
-        """The resource of this name, if it is known."""
         return self._resources.get(name)
 
     def all(self) -> list[ResourceQueue]:
-        """Every resource, in the order in which they became known."""
+        """Return all resources in the order in which they were registered."""
         return list(self._resources.values())
 
     def require(self, operation: Operation) -> ResourceQueue:
-        """The resource that an operation is for, made known where it was not."""
+        """Return an operation's resource, registering it if necessary."""
         resource = self._resources.get(operation.resource)
         if resource is None:
             resource = self._resources[operation.resource] = ResourceQueue(operation.resource, operation.agent)
@@ -55,40 +53,40 @@ class Registry:
         return resource
 
     def inside(self, container: str) -> list[ResourceQueue]:
-        """The resources that run in another."""
+        """Return the resources that run in the given container."""
         return [each for each in self._resources.values() if each.container == container] if self._nested else []
 
     def is_active(self, name: str) -> bool:
-        """Whether it may be active here."""
+        """Return whether the resource may be active on this node."""
         return name in self.active
 
     def is_idle(self, but: frozenset[str]) -> bool:
-        """Whether nothing runs and no agent is at work, `but` for these resources and what hangs for them."""
+        """Return whether no resource is active or busy, ignoring those in `but` and their unkillable agents."""
         if any(name not in but for name in self.active):
             return False
         return not any(each.busy and not (each.name in but and each.is_stuck) for each in self._resources.values())
 
     def is_device(self, name: str) -> bool:
-        """Whether this is a fence device: nothing runs for one, so nothing could go on without the executor."""
+        """Return whether a resource is a fence device, which has no process and so cannot be left running."""
         resource = self._resources.get(name)
         return resource is not None and resource.agent.standard == STONITH
 
     def doubt(self, name: str) -> None:
-        """Only a probe can tell what this one does."""
+        """Mark a resource's state as unknown until it is probed."""
         resource = self._resources.get(name)
         if resource is not None:
             resource.unknown = True
             self.save(resource)
 
     def new_call_id(self, newest: OrderStamp | None) -> int:
-        """The next call id; it is never given again, in no later life of the executor either."""
+        """Return a new call id. Ids are not reused, even after the executor restarts."""
         call_id = self._next_call_id
         self._next_call_id += 1
         self.save_head(newest)
         return call_id
 
     def mark_active(self, name: str, *, again: bool) -> None:
-        """It may be active from now on; `again` moves it to the end of the order (a new start)."""
+        """Mark a resource as possibly active. With `again`, move it to the end of the start order."""
         if name in self.active:
             if not again or self.active[-1] == name:
                 return
@@ -97,14 +95,14 @@ class Registry:
         self._out.append(SaveOrder(tuple(self.active)))
 
     def begins(self, resource: ResourceQueue, operation: Operation, call_id: int) -> None:
-        """An operation is about to run that may make the resource active."""
+        """Mark a resource as active and save its parameters, before an operation that may start it."""
         self.mark_active(resource.name, again=operation.action == "start")
         if operation.action in STARTS or resource.started is None:
             resource.started = begun_with(operation, call_id, has_run=False)
             self.save(resource)
 
     def track(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
-        """Keep the order of start, and what resources run with, true to what a result says."""
+        """Update the start order and the saved start parameters from an operation's result."""
         operation = job.operation
         good = says_active(outcome.exit_code, outcome.status)
         if operation.action == "stop":
@@ -121,7 +119,7 @@ class Registry:
             elif active is False:
                 self._mark_inactive(resource)
                 if announces_migration(operation):
-                    self.mark_active(resource.name, again=True)  # it may come at any moment, and unseen
+                    self.mark_active(resource.name, again=True)  # It can migrate here at any time, unnoticed.
             if good:
                 resource.unknown = False
         elif operation.action in STARTS and good:
@@ -132,19 +130,19 @@ class Registry:
             resource.started = begun_with(operation, job.call_id, has_run=True)
 
     def lost(self, resource: ResourceQueue, operation: Operation) -> None:
-        """An operation has no result: only a probe can tell what the resource does now.
+        """Mark a resource as unknown because an operation's result was lost.
 
-        A fence device has no process that could tell; it counts as not started, so that it is started anew.
+        A fence device cannot be probed, so it is marked as stopped and will be started again.
         """
         if operation.agent.standard == STONITH:
             self._mark_inactive(resource)
         resource.unknown = True
 
     def forget(self, resource: ResourceQueue, *, orderer_gone: bool, for_good: bool) -> None:
-        """Drop the history. A resource that may be active stays known, because a self-stop must find it.
+        """Delete a resource's history. A possibly active resource stays registered, so that a self-stop finds it.
 
-        `for_good`: not even that; the log says what may be left running.
-        Where the controller that ordered this is gone, reports that it may never have got are kept for the next one.
+        `for_good` unregisters it anyway and logs a warning. With `orderer_gone`, the requesting controller has
+        disconnected, so unacknowledged results are kept for the next one.
         """
         resource.history.clear()
         if for_good and self.is_active(resource.name):
@@ -160,13 +158,15 @@ class Registry:
         self._save_or_drop(resource)
 
     def ended_with_container(self, resource: ResourceQueue) -> None:
-        """Nothing of it is left, and its history says nothing of the next container."""
+        """Mark a resource as stopped with its container, and delete its history, which a new container does
+        not share.
+        """
         self._mark_inactive(resource)
         resource.history.clear()
         self._save_or_drop(resource)
 
     def acknowledge(self, call_id: int) -> None:
-        """The oldest report of this call is in the CIB."""
+        """Discard a call's oldest unacknowledged result, which is now in the CIB."""
         for resource in self._resources.values():
             if call_id in resource.unacknowledged:
                 resource.acknowledge(call_id)
@@ -174,18 +174,18 @@ class Registry:
                 return
 
     def is_doubtful(self, resource: ResourceQueue) -> bool:
-        """Whether it may be active, and only a probe can tell."""
+        """Return whether a resource may be active but its state is unknown."""
         return resource.unknown and resource.name in self.active
 
     def doubtful(self) -> list[str]:
-        """The names of all such resources."""
+        """Return the names of the resources that may be active but whose state is unknown."""
         return [name for name in self.active if name in self._resources and self._resources[name].unknown]
 
     def new_generation(self) -> None:
-        """This node was out of the cluster in between: nothing that is remembered of that time before counts.
+        """Discard all histories after the node has rejoined the cluster, so that every resource is probed.
 
-        What was stopped may have been started by hand or by a package, as well as the other way round. Without a
-        history every resource is probed. One with a report that waits is `unknown`, or that would become its history.
+        Resources may have been started or stopped outside the cluster meanwhile. A resource with an unacknowledged
+        result is marked `unknown`, so that the stale result does not become its history.
         """
         for resource in self.all():
             resource.outdate()
@@ -196,7 +196,7 @@ class Registry:
             self._save_or_drop(resource)
 
     def restore(self, event: Recovered) -> list[tuple[ResourceQueue, SavedResource]]:
-        """Take over what an earlier executor wrote; every resource with its record."""
+        """Restore the state that the previous executor saved, and return each resource with its record."""
         if event.head is not None:
             self._next_call_id = event.head.next_call_id
             self.generation = event.head.generation
@@ -217,7 +217,7 @@ class Registry:
         return restored
 
     def table(self, newest: OrderStamp | None) -> ResourceTable:
-        """Everything known here, for a controller that attaches."""
+        """Return the state of all resources for a newly connected controller."""
         return ResourceTable(
             resources=tuple(resource.state() for resource in self._resources.values()),
             active_order=tuple(self.active),
@@ -225,7 +225,7 @@ class Registry:
         )
 
     def unacknowledged(self) -> list[Finished]:
-        """Reports that may not be in the CIB, by call id."""
+        """Return the results that may not be in the CIB yet, sorted by call id."""
         waiting = [
             result
             for resource in self._resources.values()
@@ -239,7 +239,7 @@ class Registry:
         self._out.append(SaveResource(resource.saved()))
 
     def save_head(self, newest: OrderStamp | None) -> None:
-        """Write the common record."""
+        """Save the next call id, the newest stamp and the generation."""
         self._out.append(SaveHead(SavedHead(self._next_call_id, newest, self.generation)))
 
     def _save_or_drop(self, resource: ResourceQueue) -> None:

@@ -1,4 +1,4 @@
-"""One resource as the executor knows it: its queue, its recurring operations and its history."""
+"""The executor's state for one resource: its queue, recurring operations and history."""
 
 from collections import deque
 from dataclasses import dataclass, field
@@ -24,7 +24,7 @@ from lrmd.messages import (
 from lrmd.outcome import ExecutionOutcome
 
 MAX_UNACKNOWLEDGED = 16
-"""Reports of one call that are kept while nobody acknowledges them; the newest ones."""
+"""The maximum number of unacknowledged results per call. The newest are kept."""
 
 RecurringKey = tuple[str, int]
 """Action and interval."""
@@ -36,7 +36,7 @@ JobKind = Literal["order", "recurring", "self_stop", "self_probe", "leftover"]
 
 @dataclass(slots=True)
 class Recurring:
-    """A recurring operation; its executions stay on the grid that begins at `anchor`."""
+    """A recurring operation, whose runs are due at whole intervals from `anchor`."""
 
     call_id: int
     operation: Operation
@@ -46,20 +46,20 @@ class Recurring:
     last_exit_code: int = OcfExit.UNKNOWN
     last_status: OperationStatus = OperationStatus.PENDING
     last_change: int = 0
-    """The time that its last result was told with."""
+    """The timestamp of the last reported result."""
     cancelled: bool = False
     cancel: Cancel | None = None
-    """The order that ended it, if one did; answered when no execution is in flight."""
+    """The request that cancelled the operation, if any. It is answered once no run is in flight."""
 
     @property
     def key(self) -> RecurringKey:
-        """Action and interval: at most one of each in a resource."""
+        """The action and interval, which are unique within a resource."""
         return (self.operation.action, self.operation.interval_ms)
 
 
 @dataclass(slots=True)
 class QueuedOperation:
-    """One execution, waiting or running."""
+    """An operation that is queued or running."""
 
     kind: JobKind
     call_id: int
@@ -71,28 +71,28 @@ class QueuedOperation:
     run_id: int = 0
     recurring: Recurring | None = None
     step: ExecutionStep = ExecutionStep.ORDERED
-    """What the execution that runs was given."""
+    """The current step, which selects the agent's parameters."""
     agent: AgentName | None = None
     """The agent that runs."""
     so_far: ExecutionOutcome | None = None
-    """Of an earlier step, where that is the result unless a later one says otherwise."""
+    """The outcome of an earlier step, which becomes the result unless a later step overrides it."""
     reported: bool = False
-    """Its result was given although the process could not be killed: the rest of its life is only waited for."""
+    """Whether the result was already reported, as for an unkillable process. Only its exit is still awaited."""
 
 
 @dataclass(slots=True)
 class Forgetting:
-    """The place in the queue at which the history is dropped."""
+    """A queued request to delete a resource's history."""
 
     request: int
     for_good: bool = False
     with_container: bool = False
-    """The container in which it ran has stopped."""
+    """Whether the reason is that the resource's container has stopped."""
 
 
 @dataclass(slots=True)
 class ResourceQueue:
-    """Owns the rule that at most one job runs, in the order in which they came."""
+    """The state and job queue of one resource. Jobs run one at a time, in order of arrival."""
 
     name: str
     agent: AgentName
@@ -101,16 +101,16 @@ class ResourceQueue:
     stop_timeout_ms: int = 0
     unknown: bool = False
     started: AsStarted | None = None
-    """What it runs with, as long as it may be active."""
+    """The start parameters, kept while the resource may be active."""
     container: str = ""
-    """The resource in which it runs; empty: on the host."""
+    """The container resource in which this resource runs. Empty on the host."""
     queue: deque[QueuedOperation | Forgetting] = field(default_factory=deque)
     running: QueuedOperation | None = None
     recurring: dict[RecurringKey, Recurring] = field(default_factory=dict)
     history: dict[tuple[str, int, bool], Finished] = field(default_factory=dict)
-    """By action, interval, and whether the result was the expected one."""
+    """The latest results, keyed by action, interval and whether the result was expected."""
     unacknowledged: dict[int, list[Finished]] = field(default_factory=dict)
-    """By call id, oldest first."""
+    """Results that await `Acknowledge`, keyed by call id, oldest first."""
 
     @property
     def busy(self) -> bool:
@@ -118,7 +118,7 @@ class ResourceQueue:
         return self.running is not None or bool(self.queue)
 
     def recurring_but_expecting(self, exit_code: int | None) -> list[Recurring]:
-        """All recurring operations but those that expect this code: 7 watches that a resource does not run."""
+        """Return the recurring operations, except those that expect `exit_code` (7 for Stopped-role monitors)."""
         found = list(self.recurring.values())
         if exit_code is None:
             return found
@@ -126,11 +126,11 @@ class ResourceQueue:
 
     @property
     def is_stuck(self) -> bool:
-        """Whether what runs was given up and can't be ended."""
+        """Whether the running agent was reported as failed but could not be killed."""
         return self.running is not None and self.running.reported
 
     def learn(self, operation: Operation) -> None:
-        """Keep what a stop by ourselves would need, where nothing is known of a start."""
+        """Remember an operation's agent and parameters, for a self-stop that has no start parameters."""
         self.agent = operation.agent
         self.parameters = operation.parameters
         self.meta = operation.meta
@@ -139,7 +139,7 @@ class ResourceQueue:
             self.stop_timeout_ms = operation.timeout_ms
 
     def remember(self, result: Finished) -> None:
-        """Put a result into the history, and among those that wait for Acknowledge."""
+        """Add a result to the history and to the unacknowledged results."""
         operation = result.operation
         good = is_expected(result)
         self.history[(operation.action, operation.interval_ms, good)] = result
@@ -149,26 +149,26 @@ class ResourceQueue:
         self.await_acknowledgement(result)
 
     def await_acknowledgement(self, result: Finished) -> None:
-        """Keep a report until the controller says that it is in the CIB."""
+        """Keep a result until the controller confirms that it is in the CIB."""
         waiting = self.unacknowledged.setdefault(result.call_id, [])
         waiting.append(result)
         del waiting[:-MAX_UNACKNOWLEDGED]
 
     def acknowledge(self, call_id: int) -> None:
-        """The oldest report of this call is in the CIB."""
+        """Discard a call's oldest unacknowledged result, which is now in the CIB."""
         waiting = self.unacknowledged.get(call_id, [])
         del waiting[:1]
         if not waiting:
             self.unacknowledged.pop(call_id, None)
 
     def outdate(self) -> None:
-        """Nothing that was found so far is known to hold."""
+        """Clear the history and mark all unacknowledged results as outdated."""
         self.history.clear()
         for waiting in self.unacknowledged.values():
             waiting[:] = [msgspec.structs.replace(result, outdated=True) for result in waiting]
 
     def disown(self) -> None:
-        """Who ordered what goes on is gone."""
+        """Clear all request numbers, because the controller that sent the requests has disconnected."""
         for job in (self.running, *self.queue):
             if job is not None:
                 job.request = 0
@@ -178,7 +178,7 @@ class ResourceQueue:
             ended.cancel = msgspec.structs.replace(ended.cancel, request=0)
 
     def is_executing(self, recurring: Recurring) -> bool:
-        """Whether an execution of it runs whose result is still to come."""
+        """Return whether a run of this recurring operation is in flight and not yet reported."""
         return self.running is not None and self.running.recurring is recurring and not self.running.reported
 
     def is_pending(self, recurring: Recurring) -> bool:
@@ -187,16 +187,16 @@ class ResourceQueue:
         return any(job.recurring is recurring for job in jobs)
 
     def unqueue(self, recurring: Recurring) -> None:
-        """Take a waiting execution of it out of the queue."""
+        """Remove a recurring operation's waiting run from the queue."""
         kept = [job for job in self.queue if not (isinstance(job, QueuedOperation) and job.recurring is recurring)]
         self.queue = deque(kept)
 
     def is_over(self) -> bool:
-        """Whether nothing at all is left to remember."""
+        """Return whether the resource has no state left, so that its record can be deleted."""
         return not (self.busy or self.recurring or self.history or self.unacknowledged or self.unknown or self.started)
 
     def saved(self) -> SavedResource:
-        """The record for the run directory."""
+        """Return the record to save in the run directory."""
         waiting = [
             job
             for job in (self.running, *self.queue)
@@ -228,7 +228,7 @@ class ResourceQueue:
 
     @classmethod
     def restored(cls, record: SavedResource) -> "ResourceQueue":
-        """What `saved` wrote, without the pending jobs: they need more than memory."""
+        """Rebuild a resource from its saved record. The caller recovers the pending jobs separately."""
         resource = cls(
             name=record.resource,
             agent=record.agent,
@@ -254,16 +254,16 @@ class ResourceQueue:
         return resource
 
     def forget_recurring(self, action: str, interval_ms: int) -> None:
-        """A recurring operation is not wanted any more: its results go, good and bad."""
+        """Remove all results of a cancelled recurring operation from the history."""
         for good in (True, False):
             self.history.pop((action, interval_ms, good), None)
 
     def results(self) -> tuple[Finished, ...]:
-        """The history by call id."""
+        """Return the history, sorted by call id."""
         return tuple(sorted(self.history.values(), key=lambda result: result.call_id))
 
     def state(self) -> ResourceState:
-        """What a controller that attaches is told."""
+        """Return the resource's state for a newly connected controller."""
         jobs = [job for job in (self.running, *self.queue) if isinstance(job, QueuedOperation)]
         return ResourceState(
             resource=self.name,

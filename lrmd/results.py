@@ -1,4 +1,4 @@
-"""From the end of a process to the result that the controller is told."""
+"""Converts agent exits into the operation results that are reported to the controller."""
 
 import msgspec
 
@@ -20,7 +20,7 @@ _REASON_LENGTH = 200
 
 
 def outcome_of(event: AgentExited | AgentNotRun, run: ProcessRun) -> ExecutionOutcome:
-    """Judge the end of a run. A run over its limit is TIMEOUT, a signal from elsewhere an ERROR, as in Pacemaker."""
+    """Return the outcome of a run. As in Pacemaker, an overrun is TIMEOUT and an external signal is ERROR."""
     if isinstance(event, AgentNotRun):
         return ExecutionOutcome(
             event.exit_code, event.status, event.reason, "", 0, event.at, is_known=not event.is_lost
@@ -34,12 +34,12 @@ def outcome_of(event: AgentExited | AgentNotRun, run: ProcessRun) -> ExecutionOu
         reason = f"the agent was ended by signal {event.signal}"
         exit_code, status = OcfExit.GENERIC, OperationStatus.ERROR
     elif event.exit_code == OcfExit.UNKNOWN:
-        # other nodes and the policy engine read this code as "no result"
+        # Other nodes and the scheduler interpret this code as "no result".
         reason = event.exit_reason or f"the agent exited with {event.exit_code}, which has no meaning"
         exit_code, status = OcfExit.GENERIC, OperationStatus.DONE
     else:
         exit_code, status, reason = event.exit_code, OperationStatus.DONE, event.exit_reason
-        # Whoever may read the CIB sees it: an agent that has secrets could let one slip.
+        # The reason is visible to every reader of the CIB, and an agent could print a secret.
         if not reason and exit_code not in _NO_FAILURES and MARK not in run.operation.parameters.values():
             is_device = run.operation.agent.standard == "stonith"
             reason = printable(complaint(event.errors))[:_REASON_LENGTH] if is_device else ""
@@ -50,7 +50,7 @@ def outcome_of(event: AgentExited | AgentNotRun, run: ProcessRun) -> ExecutionOu
 
 
 def _last_words(event: AgentExited) -> str:
-    """What an agent said last that gave no reason: many services name the cause themselves, and the agent does not."""
+    """Return an agent's last line of output as a fallback exit reason. Services often print the cause there."""
     for text in (event.errors, event.output):
         lines = [line.strip() for line in text.splitlines() if line.strip() and not line.startswith("+")]
         if lines:
@@ -59,7 +59,7 @@ def _last_words(event: AgentExited) -> str:
 
 
 def finished(job: QueuedOperation, outcome: ExecutionOutcome) -> Finished:
-    """The report of a job's end."""
+    """Return the `Finished` message for a job."""
     return Finished(
         request=job.request,
         call_id=job.call_id,
@@ -79,30 +79,30 @@ def finished(job: QueuedOperation, outcome: ExecutionOutcome) -> Finished:
 
 
 def lost(job: QueuedOperation, reason: str, at: int) -> Finished:
-    """The report of an operation whose result nobody will ever know."""
+    """Return the `Finished` message for an operation whose result was lost."""
     return finished(job, ExecutionOutcome(OcfExit.UNKNOWN, OperationStatus.ERROR, reason, "", 0, at))
 
 
 def stuck(run: ProcessRun, now: Milliseconds, begun_at: Milliseconds, at: int) -> ExecutionOutcome:
-    """The outcome of an agent that outlived SIGKILL."""
+    """Return the timeout outcome for an agent that survived SIGKILL."""
     reason = f"{run.operation.action} did not complete within {run.operation.timeout_ms} ms and can't be killed"
     return ExecutionOutcome(OcfExit.GENERIC, OperationStatus.TIMEOUT, reason, "", now - begun_at, at)
 
 
 def nothing_to_cancel(order: Cancel, agent: AgentName | None) -> Finished:
-    """The answer to Cancel where no such operation is known; `agent`: the resource's, if that is."""
+    """Return the reply to a `Cancel` for an unknown operation. `agent` is the resource's agent, if known."""
     agent = agent or AgentName("", "", "")
     return cancelled(order, 0, Operation(order.resource, agent, order.action, order.interval_ms, 0, {}))
 
 
 def cancelled(order: Cancel, call_id: int, operation: Operation) -> Finished:
-    """The answer to Cancel. `call_id` 0: there was nothing to cancel."""
+    """Return the reply to a `Cancel`. A `call_id` of 0 means that there was nothing to cancel."""
     key = order.transition_key or operation.transition_key
     return without_result(order.request, call_id, msgspec.structs.replace(operation, transition_key=key))
 
 
 def without_result(request: int, call_id: int, operation: Operation) -> Finished:
-    """The answer that a recurring operation has ended, which is no part of a history."""
+    """Return the message that a recurring operation was cancelled. It is not added to the history."""
     return Finished(
         request=request,
         call_id=call_id,
@@ -120,9 +120,9 @@ def without_result(request: int, call_id: int, operation: Operation) -> Finished
 
 
 def warning(result: Finished, agent: AgentName) -> Note | None:
-    """What the log of the node has to say of a result: what the agent said when it failed, or that it can't tell.
+    """Return a log warning with a failed agent's output, or about a script without a status action, or None.
 
-    The configuration only has room for an exit reason, and many agents say what is wrong just on their standard error.
+    Many agents report the cause of a failure only on standard error, and not as an exit reason.
     """
     name = result.operation.resource
     if result.exit_reason == NO_STATUS:
@@ -137,5 +137,5 @@ def warning(result: Finished, agent: AgentName) -> Note | None:
 
 
 def without_request(result: Finished) -> Finished:
-    """The same report for a controller that did not order it."""
+    """Return the result without its request number, for a controller that did not send the request."""
     return msgspec.structs.replace(result, request=0)

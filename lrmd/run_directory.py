@@ -1,10 +1,9 @@
-"""What outlives the executor: records, the order of start and notes of running operations, as files.
+"""Saves the resource state, start order and in-flight operations in files, for recovery after an executor crash.
 
-Everything is below `lrmd/` in the run directory; a record is replaced by renaming, so that a reader never sees half
-of one. A file `life` says in which life of the machine (or of the node's PID namespace) it was written: after a boot
-nothing runs that was written down before it, and process ids mean other processes. Nothing is fsynced, because what
-these files speak of does not outlive the machine either. The order of start is also kept in the state directory, for
-people and for whoever looks after a node by hand.
+The files are in `lrmd/` under the run directory, and are replaced atomically by renaming. The file `life` identifies
+the boot and PID namespace. If either has changed, the files are discarded, because their processes are gone and their
+pids are meaningless. For the same reason, nothing is fsynced. A readable copy of the start order is kept in the state
+directory for administrators.
 """
 
 import contextlib
@@ -30,7 +29,7 @@ T = TypeVar("T")
 
 
 class OperationNote(msgspec.Struct, frozen=True):
-    """A running operation, as it is written down before the agent is let go."""
+    """The record of an operation in flight, which is saved before its agent runs."""
 
     run_id: int
     call_id: int
@@ -38,13 +37,13 @@ class OperationNote(msgspec.Struct, frozen=True):
     started: int
     """CLOCK_BOOTTIME milliseconds."""
     pid: int = 0
-    """Leader, process group and session; 0 until it is forked."""
+    """The agent's pid, which is also its process group and session id. 0 until it is forked."""
     start_time: int = 0
-    """Clock ticks after boot at which the leader started, from /proc: tells it from a later process with its pid."""
+    """The process's start time in clock ticks since boot, used to detect pid reuse."""
 
 
 class KeptValues(msgspec.Struct, frozen=True):
-    """What parameters in files of the node said when a resource was started."""
+    """The values of a resource's stashed secrets at the time of its start."""
 
     resource: str
     call_id: int
@@ -52,7 +51,7 @@ class KeptValues(msgspec.Struct, frozen=True):
 
 
 class RunDirectory:
-    """Reads at start, writes at each change."""
+    """The executor's state files, which are read at startup and written on every change."""
 
     def __init__(self, directories: NodeDirectories, on_problem: Callable[[Note], None]) -> None:
         self._root = directories.run / "lrmd"
@@ -61,7 +60,7 @@ class RunDirectory:
         self._notes: dict[int, OperationNote] = {}
 
     def load(self) -> tuple[Recovered, dict[int, int]]:
-        """What an earlier executor left, and the pids of leftovers that are alive by run id."""
+        """Return the previous executor's state, and the pids of its surviving agents by run id."""
         make_directory(self._root, 0o700)
         make_directory(self._state, 0o700)
         life = self._root / "life"
@@ -97,29 +96,31 @@ class RunDirectory:
         self._resource_path(resource).unlink(missing_ok=True)
 
     def load_values(self) -> list[KeptValues]:
-        """The secret values with which resources run."""
+        """Return the saved secret values of all active resources."""
         return self._read_all("values-", KeptValues)
 
     def save_values(self, kept: KeptValues) -> None:
-        """Replace those of one resource."""
+        """Save the secret values of one resource."""
         self._replace(self._values_path(kept.resource), msgspec.msgpack.encode(kept))
 
     def drop_values(self, resource: str) -> None:
-        """Remove those of one resource."""
+        """Delete the saved secret values of one resource."""
         self._values_path(resource).unlink(missing_ok=True)
 
     def save_head(self, head: SavedHead) -> None:
-        """Replace the common record."""
+        """Save the executor's global state."""
         self._replace(self._root / "head", msgspec.msgpack.encode(head))
 
     def save_order(self, order: tuple[str, ...]) -> None:
-        """Write the order of start, oldest first."""
+        """Save the list of active resources in start order."""
         self._replace(self._root / "order", msgspec.msgpack.encode(order))
         self._replace(self._state / "start-order", "".join(f"{name}\n" for name in order).encode())
 
     def note(self, effect: NoteOperation) -> None:
-        """Write down that an operation begins. A recurring one that has not begun is owed to nobody: it is written down
-        with its leader."""
+        """Record that an operation is starting.
+
+        A recurring run needs no recovery until it has a process, so its record is written only with the pid.
+        """
         note = OperationNote(effect.run_id, effect.call_id, effect.operation, effect.started)
         if effect.operation.interval_ms:
             self._notes[note.run_id] = note
@@ -127,19 +128,19 @@ class RunDirectory:
             self._write_note(note)
 
     def note_pid(self, run_id: int, pid: int) -> None:
-        """Add the leader to a note, while it waits at its gate."""
+        """Add the agent's pid to its record, before the agent is allowed to run."""
         note = self._notes.get(run_id)
         if note is not None:
             self._write_note(msgspec.structs.replace(note, pid=pid, start_time=process_start_time(pid) or 0))
 
     def clear_note(self, run_id: int) -> None:
-        """The operation is over."""
+        """Delete the record of a finished operation."""
         self._notes.pop(run_id, None)
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self._note_path(run_id))
 
     def is_leader_alive(self, run_id: int, pid: int) -> bool:
-        """Whether `pid` is still the process that the note names."""
+        """Return whether `pid` is still the process recorded for this run."""
         note = self._notes.get(run_id)
         return note is not None and note.pid == pid and process_start_time(pid) == note.start_time
 
@@ -157,7 +158,7 @@ class RunDirectory:
         return self._root / f"values-{quote(resource, safe='')}"
 
     def _replace(self, path: Path | str, content: bytes) -> None:
-        """Plain strings, here and above: this is done for every operation, and objects for paths would double it."""
+        """Replace a file atomically, and log any error. `Path` objects would double the cost on this hot path."""
         directory, _, name = os.fspath(path).rpartition("/")
         temporary = f"{directory}/.{name}.new"
         try:
@@ -193,13 +194,13 @@ class RunDirectory:
 
 
 def process_start_time(pid: int) -> int | None:
-    """Field 22 of /proc/PID/stat; None when there is no such process or it is a zombie."""
+    """Return a process's start time from /proc/PID/stat, or None if it does not exist or is a zombie."""
     try:
         with open(f"/proc/{pid}/stat", "rb", buffering=0) as file:
             stat = file.read()
     except OSError:
         return None
-    # the name in parentheses may hold blanks and parentheses itself
+    # The command name can itself contain spaces and parentheses.
     fields = stat[stat.rindex(b")") + 2 :].split()
     return None if fields[0] in (b"Z", b"X") else int(fields[19])
 
@@ -210,7 +211,7 @@ def _leftover(note: OperationNote) -> UnfinishedOperation:
 
 
 def boot_identity() -> str:
-    """Names this boot and this PID namespace; process ids mean the same only within both."""
+    """Return a string that identifies this boot and PID namespace. Saved pids are valid only within both."""
     boot = _read_text(Path("/proc/sys/kernel/random/boot_id")).strip()
     namespace = 0
     with contextlib.suppress(OSError):

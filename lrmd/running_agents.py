@@ -1,4 +1,4 @@
-"""Executions in flight: their time limits, and the way from SIGTERM over SIGKILL to giving up."""
+"""Enforces the timeouts of running agents, escalating from SIGTERM to SIGKILL to reporting them as stuck."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -19,36 +19,36 @@ _TIMER = "run:"
 
 
 class KillPhase(Enum):
-    """How far the end of an execution has been forced."""
+    """The stage of escalation in terminating an agent."""
 
     RUNNING = "running"
-    """Within its time."""
+    """The timeout has not expired."""
     TERMINATED = "terminated"
-    """The time is over; the group got SIGTERM."""
+    """The timeout expired, and the process group was sent SIGTERM."""
     KILLED = "killed"
-    """The group got SIGKILL too."""
+    """The process group was sent SIGKILL."""
     STUCK = "stuck"
-    """It outlived SIGKILL: a process in the kernel's hands (a dead NFS server, a broken disk)."""
+    """The process survived SIGKILL because it is blocked in the kernel, as on a dead NFS server or a failed disk."""
 
 
 @dataclass(slots=True)
 class ProcessRun:
-    """One process group that is waited for."""
+    """A running agent's process group and the state of its timeout."""
 
     run_id: int
     operation: Operation
     patience: Patience | None = None
-    """Its time limit, where that does not count a pause of the machine."""
+    """A timeout that excludes pauses of the machine. None if the run has a fixed deadline."""
     phase: KillPhase = KillPhase.RUNNING
 
     @property
     def timed_out(self) -> bool:
-        """Whether the limit was reached; then the result is TIMEOUT whatever the agent says in the end."""
+        """Whether the timeout expired. The result is then TIMEOUT, regardless of the agent's exit code."""
         return self.phase is not KillPhase.RUNNING
 
 
 class ProcessRuns:
-    """Every run has exactly one timer, from its begin to its end."""
+    """Tracks the agent runs in flight. Each has exactly one timer from start to exit."""
 
     def __init__(self, kill_grace_ms: int, stuck_ms: int) -> None:
         self._kill_grace_ms = kill_grace_ms
@@ -67,9 +67,9 @@ class ProcessRuns:
         limit_from: Milliseconds | None = None,
         secrets_since: int = 0,
     ) -> tuple[int, list[Effect]]:
-        """Note and start an execution; its run id and the effects, in the order that makes it safe.
+        """Return a new run id and the effects that record, spawn and time the run, in that order.
 
-        Its time began at `limit_from`, where it is not the first for its operation.
+        For a later step of an operation, the timeout is counted from `limit_from`.
         """
         run_id = self.next_run_id
         self.next_run_id += 1
@@ -82,26 +82,29 @@ class ProcessRuns:
         ]
 
     def adopt(self, run_id: int, operation: Operation, started: Milliseconds, now: Milliseconds) -> list[Effect]:
-        """Wait for a leftover: it keeps what is left of its time."""
+        """Track a run inherited from the previous executor, with the rest of its timeout."""
         self.next_run_id = max(self.next_run_id, run_id + 1)
         return [self._watch(run_id, operation, started, now)]
 
     def _watch(self, run_id: int, operation: Operation, since: Milliseconds, now: Milliseconds) -> SetTimer:
-        """An agent is not blamed for a pause of its machine. A fence agent is ended by the clock: others count on it
-        that it does not act later."""
+        """Register a run and return its timer.
+
+        A resource agent's timeout excludes pauses of the machine. A fence agent has a fixed deadline, because other
+        nodes rely on it not acting later.
+        """
         limit_ms = operation.timeout_ms or DEFAULT_TIMEOUT_MS
         patience = Patience(_name(run_id), limit_ms, since) if operation.resource else None
         self._runs[run_id] = ProcessRun(run_id, operation, patience)
         return patience.step(now) if patience else SetTimer(_name(run_id), Milliseconds(max(now, since + limit_ms)))
 
     def give_up(self, run_id: int, now: Milliseconds) -> list[Effect]:
-        """End it at once, without the grace of SIGTERM."""
+        """Kill a run immediately, without sending SIGTERM first."""
         run = self._runs[run_id]
         run.phase = KillPhase.KILLED
         return [SignalGroup(run_id, SIGKILL), SetTimer(_name(run_id), Milliseconds(now + self._stuck_ms))]
 
     def timer(self, name: str, now: Milliseconds) -> tuple[ProcessRun | None, list[Effect]]:
-        """A run's timer fired: force it one step further. The run is returned when it has just become stuck."""
+        """Escalate a run's termination by one stage when its timer fires. Also return the run if it is now stuck."""
         run = self._runs.get(int(name.removeprefix(_TIMER)))
         if run is None:
             return None, []
@@ -121,7 +124,7 @@ class ProcessRuns:
                 return None, []
 
     def end(self, run_id: int) -> tuple[ProcessRun | None, list[Effect]]:
-        """The leader has exited. What a forced end left of its group is killed, then the note is removed."""
+        """Handle an agent's exit: kill the rest of its process group if it timed out, then clear its record."""
         run = self._runs.pop(run_id, None)
         if run is None:
             return None, []

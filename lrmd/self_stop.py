@@ -1,4 +1,4 @@
-"""When the node must not run anything any more and nobody orders the stops: which mode holds, and what is next."""
+"""The self-stop, in which the executor stops all resources on its node without requests from a DC."""
 
 from enum import Enum
 
@@ -7,19 +7,19 @@ from lrmd.order_checks import Refusal
 from lrmd.resource import ResourceQueue
 
 SELF_STOP_KEY = "0:0:0:stopped-by-the-executor"
-"""No transition's, but it tells what was expected (0), without which a result counts as a failure in the CIB."""
+"""A placeholder transition key with expected exit code 0. Without one, the result would count as a failure."""
 
 SELF_PROBE_KEY = "0:0:7:probed-by-the-executor"
-"""As that of every probe: what is expected is that nothing runs."""
+"""A placeholder transition key that expects "not running", like every probe."""
 
 
 def stop_of(resource: ResourceQueue, default_timeout_ms: int) -> Operation:
-    """The stop that the executor orders itself, with what it learnt from the last operation."""
+    """Return the stop operation for a self-stop, built from the resource's saved parameters."""
     return _own(resource, "stop", resource.stop_timeout_ms or default_timeout_ms, SELF_STOP_KEY)
 
 
 def probe_of(resource: ResourceQueue, timeout_ms: int) -> Operation:
-    """The probe that the executor orders itself."""
+    """Return a probe that the executor initiates itself."""
     return _own(resource, "monitor", timeout_ms, SELF_PROBE_KEY)
 
 
@@ -34,22 +34,22 @@ def _own(resource: ResourceQueue, action: str, timeout_ms: int, key: str) -> Ope
 
 
 class Mode(Enum):
-    """Who stops what."""
+    """The phase of a self-stop, which determines whose requests are accepted."""
 
     NORMAL = "normal"
-    """The DC orders."""
+    """No self-stop is in progress, and the DC's requests are accepted."""
     GRACE = "grace"
-    """The messaging layer died; the controller that is attached may stop everything itself, within a bound."""
+    """The messaging layer died. The local controller has a grace period to stop all resources."""
     STOPPING = "stopping"
-    """The executor stops everything itself, in reverse order of start, one resource at a time."""
+    """The executor is stopping all resources, one at a time in reverse start order."""
 
 
 class SelfStop:
-    """Owns the sequence of stops that nobody orders.
+    """The progress of stopping all resources without a DC.
 
-    One at a time, newest first: what was started later may depend on what was started earlier, and the executor knows
-    no constraints. A stop that fails is not repeated; the rest is stopped all the same, because every resource that
-    is down makes the peers' takeover safer.
+    Resources are stopped one at a time, newest first, because the executor does not know the constraints and a later
+    resource may depend on an earlier one. A failed stop is not retried. The remaining resources are still stopped,
+    because each one makes failover safer.
     """
 
     def __init__(self) -> None:
@@ -58,29 +58,30 @@ class SelfStop:
         self.failed: list[str] = []
         """Resources whose stop failed, in that order."""
         self.leave: frozenset[str] = frozenset()
-        """Resources that go on running because nobody manages them now."""
+        """Unmanaged resources, which are left running."""
 
     def grace(self, reason: str) -> None:
-        """Let the controller try first."""
+        """Begin the grace period in which the controller may stop the resources."""
         self.mode = Mode.GRACE
         self.reason = reason
 
     def begin(self, reason: str) -> None:
-        """Stop everything from here on."""
+        """Begin stopping all resources."""
         self.mode = Mode.STOPPING
         self.reason = reason
 
     def refusal(self, *, stops: bool) -> Refusal | None:
-        """Why an order is not taken while a stop of everything is due or goes on; None for one that is.
+        """Return the reason to reject a request during a self-stop, or None to accept it.
 
-        In the grace a stop is taken whoever ordered it: the view is gone with the messaging layer, and it harms nobody.
+        During the grace period, stops are accepted with any stamp. There is no view to check against, and a stop is
+        always safe.
         """
         if self.mode is Mode.STOPPING:
             return Refusal(stale=False, reason=f"the executor stops everything itself: {self.reason}")
         return None if stops else Refusal(stale=False, reason=f"only stops are taken: {self.reason}")
 
     def next(self, active_order: list[str]) -> str | None:
-        """The resource to stop now; None when there is nothing left that was not tried."""
+        """Return the next resource to stop, or None if all have been attempted."""
         return next(
             (name for name in reversed(active_order) if name not in self.failed and name not in self.leave), None
         )

@@ -1,21 +1,21 @@
-"""The executor's bounds."""
+"""The executor's timeouts and limits."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
 class ExecutorSettings:
-    """All in milliseconds, but for the counts."""
+    """The executor's timeouts, in milliseconds, and its concurrency limit."""
 
     kill_grace_ms: int = 2_000
-    """From SIGTERM of a group to SIGKILL."""
+    """The delay between SIGTERM and SIGKILL."""
     stuck_ms: int = 2_000
-    """From SIGKILL to the report that an agent can't be killed."""
+    """The delay between SIGKILL and reporting an agent as unkillable."""
     self_stop_grace_ms: int = 5_000
     """How long an attached controller may take to stop everything after the messaging layer died."""
     self_stop_timeout_ms: int = 20_000
-    """Limit of a stop that nobody ordered, where no stop of the resource has named one."""
+    """The timeout of a stop during a self-stop, unless an earlier stop request specified one."""
     doubt_ms: int = 20_000
-    """How long the state of a resource that may be active stays unknown before the executor itself has a look."""
+    """How long a possibly active resource stays unknown before the executor probes it itself."""
     max_parallel: int = 64
-    """Operations of resources in flight at once; fence agents and meta-data come on top."""
+    """The maximum number of concurrent resource operations. Fence agents and meta-data are not counted."""

@@ -12,23 +12,23 @@ from ipc.directories import NodeDirectories
 from ipc.supervision import Attach, ExecutorState, SupervisorToChild
 
 CONNECT_ATTEMPTS = 100
-"""Attempts to reach the supervisor after our start, before it counts as dead."""
+"""The number of connection attempts at startup before the supervisor is considered dead."""
 CONNECT_INTERVAL_S = 0.05
 
 _decoder: msgspec.msgpack.Decoder[SupervisorToChild] = msgspec.msgpack.Decoder(SupervisorToChild)
 
 
 class SupervisorChanged(Protocol):
-    """Called when the connection stands, and when it has ended."""
+    """A callback for when the connection to the supervisor is established or lost."""
 
     def __call__(self, *, connected: bool) -> None: ...
 
 
 class SupervisorLink:
-    """One connection in a process's life: when it ends, the supervisor died, and a new one starts a new executor.
+    """The executor's single connection to its supervisor. Its loss means that the supervisor died.
 
-    So this executor does not attach to a new supervisor: it stops everything, ends and gives the lock free, for which
-    the new supervisor waits before it starts its own.
+    The executor never reconnects. It stops all resources, exits and releases its lock. A new supervisor waits for that
+    lock before it starts its own executor.
     """
 
     def __init__(
@@ -43,7 +43,7 @@ class SupervisorLink:
         self._connection: unix.Connection | None = None
 
     async def follow(self) -> None:
-        """Connect, attach, listen; returns when the supervisor is gone or can't be reached."""
+        """Connect to the supervisor and deliver its messages. Return when it disconnects or cannot be reached."""
         connection = await self._connect()
         if connection is not None:
             self._connection = connection
@@ -56,7 +56,7 @@ class SupervisorLink:
         self._on_change(connected=False)
 
     def send(self, state: ExecutorState) -> None:
-        """Tell the supervisor, where it is there."""
+        """Send the executor's state to the supervisor, if connected."""
         if self._connection is not None:
             self._connection.send(msgspec.msgpack.encode(state))
 

@@ -1,7 +1,7 @@
-"""Asks agents for meta-data beside their operations, and remembers what it says while the agent's file is the same.
+"""Fetches agents' meta-data in parallel with their first operation, and caches it until the agent's file changes.
 
-The first operation of an agent has the meta-data read at the same time. A result that comes earlier waits for it, but
-never longer than half of its operation's time limit: the core's timer for that operation goes on meanwhile.
+A result that arrives first waits for the meta-data for at most half of its timeout, because the operation's timer keeps
+running.
 """
 
 import os
@@ -13,23 +13,23 @@ from lrmd.classes.agent_class import Launch
 from lrmd.messages import AgentName, AgentTraits
 
 LIMIT_S = 5.0
-"""For the meta-data of one agent; then it is killed, and results are given without traits."""
+"""The timeout of a meta-data action. After it, the action is killed and results are reported without traits."""
 FIRST_RUN_ID = 1 << 62
-"""Runs with an id from here on are the keeper's own: no note is written of them, since nothing depends on them."""
+"""The first run id for meta-data fetches. They need no crash recovery and are not recorded in the run directory."""
 
 Waiting = Callable[[], None]
 Identity = tuple[str, str, int, int]
-"""Module, path, time of the last change, size: what tells one version of an agent from another."""
+"""Identifies one version of an agent by module, path, modification time and size."""
 
 
 def is_own(run_id: int) -> bool:
-    """Whether a run is one of the keeper's."""
+    """Return whether a run id belongs to a meta-data fetch."""
     return run_id >= FIRST_RUN_ID
 
 
 @dataclass(slots=True)
 class _Asked:
-    """A run of meta-data that has not ended."""
+    """A meta-data fetch in flight."""
 
     run_id: int
     agent: AgentName
@@ -38,7 +38,7 @@ class _Asked:
 
 
 class TraitsCache:
-    """Owns what is known of agents. `spawn(run_id, launch)` begins a run, whose end is told by `ended` or `lost`."""
+    """The cache of agent meta-data. `spawn` starts a fetch, and the caller reports its end with `ended` or `lost`."""
 
     def __init__(self, spawn: Callable[[int, Launch], None], failed: Callable[[AgentName, str], None]) -> None:
         self._spawn = spawn
@@ -47,10 +47,10 @@ class TraitsCache:
         self._asked: dict[AgentName, _Asked] = {}
         self._next = FIRST_RUN_ID
         self._told: dict[AgentName, str] = {}
-        """What was said of agents whose meta-data could not be had last time; it is said once."""
+        """The last error of each agent whose fetch failed, so that it is logged only once."""
 
     def learn(self, agent: AgentName, launch: Launch) -> int:
-        """See to it that an agent is known; `launch` is its meta-data action. The run that was begun, 0 if none."""
+        """Fetch an agent's meta-data with `launch`, unless it is cached or in flight. Return the new run id, or 0."""
         identity = _identity(launch)
         known = self._known.get(agent)
         if identity is None or agent in self._asked or (known is not None and known[0] == identity):
@@ -67,9 +67,10 @@ class TraitsCache:
         return asked.run_id
 
     def when_learned(self, agent: AgentName, then: Waiting) -> bool:
-        """Call `then` when the agent's meta-data is there, or can't be had; False: there is nothing to wait for.
+        """Call `then` when the agent's pending fetch ends. Return False, without calling it, if there is no need to
+        wait.
 
-        An agent whose meta-data could not be had last time is asked again, but not waited for.
+        If the agent's previous fetch failed, the new one is not waited for.
         """
         asked = self._asked.get(agent)
         if asked is None or agent in self._told:
@@ -78,26 +79,26 @@ class TraitsCache:
         return True
 
     def traits(self, agent: AgentName) -> AgentTraits | None:
-        """What is known; None where nothing is, or an agent of this name is being asked anew."""
+        """Return an agent's cached traits, or None if there are none or they are being refreshed."""
         known = self._known.get(agent)
         return known[1].traits if known is not None and agent not in self._asked else None
 
     def reload_action(self, agent: AgentName) -> str:
-        """The agent's action that takes over new parameters; empty where it has none or is not known."""
+        """Return the name of an agent's reload action, or an empty string if it has none or is not cached."""
         known = self._known.get(agent)
         return known[1].reload if known is not None else ""
 
     def forget(self, agent: AgentName) -> None:
-        """Another agent may have this name next time."""
+        """Remove an agent from the cache, because it may have been replaced."""
         self._known.pop(agent, None)
         self._told.pop(agent, None)
 
     def is_asked(self, run_id: int) -> bool:
-        """Whether a run of the keeper's has not ended."""
+        """Return whether a meta-data fetch is still in flight."""
         return self._of(run_id) is not None
 
     def ended(self, run_id: int, exit_code: int, output: str) -> None:
-        """A run of the keeper's has ended."""
+        """Cache the result of a finished fetch, and call the waiting callbacks."""
         asked = self._of(run_id)
         if asked is None:
             return
@@ -111,7 +112,7 @@ class TraitsCache:
         self._done(asked)
 
     def lost(self, run_id: int, reason: str) -> None:
-        """A run of the keeper's was not possible, or took too long."""
+        """Handle a fetch that could not run or timed out."""
         asked = self._of(run_id)
         if asked is not None:
             self._forget(asked, reason)
@@ -136,7 +137,7 @@ class TraitsCache:
 
 
 def _identity(launch: Launch) -> Identity | None:
-    """None where there is no such file (any more)."""
+    """Return the identity of an agent's current version, or None if its file does not exist."""
     if launch.module:
         return (launch.module, "", 0, 0)
     try:

@@ -1,11 +1,11 @@
-"""A process forked from the worker, in which agents that are written in Python run one after another.
+"""A warm process: a reusable fork of the worker that runs built-in Python agents one after another.
 
-Where pages are dear, as on virtual machines, a fork of an interpreter costs many times what a monitor does. So after a
-call that left no trace the process is there for the next one. After any other it ends, as agents do. Having started
-another process is a trace, whatever became of that: a daemon in this process's group would be killed with a later call.
+On virtual machines, forking an interpreter costs much more than a monitor. The process is therefore reused if a call
+left its state unchanged, and exits otherwise. Starting any child counts as a change, because a daemon in this process
+group could be killed by a later call's timeout.
 
-To the executor it is an agent's process: it leads its session and group, waits at the gate until its pid is written
-down, and may be killed at any time.
+The executor treats it like any agent process. It leads its own session and group, waits until its pid is recorded, and
+can be killed at any time.
 """
 
 import contextlib
@@ -32,28 +32,28 @@ from lrmd.program_start import SHELL, SIGNALS
 from ocf import agent
 
 CALLS = 1000
-"""After so many a process ends: nothing that a library keeps can grow for ever."""
+"""The number of calls after which a process exits, to bound any memory growth."""
 
 _CANNOT_EXECUTE = {errno.ENOENT: 5, errno.EACCES: 4}
-"""To OCF exit codes; ENOENT is also that of a script's interpreter."""
+"""Maps errno values to OCF exit codes. ENOENT also covers a missing script interpreter."""
 _GENERIC = 1
 _SPACES = ("net", "mnt")
 """Namespaces that an agent may have entered."""
 
 _given: dict[str, str] = {}
-"""The environment of this process. Our agents read theirs and change nothing in it."""
+"""A copy of this process's environment, which the built-in agents never modify."""
 _INT = struct.Struct("i")
 _execution = msgspec.msgpack.Decoder(AgentCommand)
 
 
 def serve(worker: socket.socket) -> NoReturn:
-    """Take calls from the worker until it is gone, or a call has left a trace. Never returns to the forked frames."""
+    """Run calls from the worker until it disconnects or a call changes the process's state, then exit."""
     code = _GENERIC
     try:
         os.setsid()
         close_all_but(worker.fileno())
         os.environ.clear()
-        gc.enable()  # what was there before the fork is frozen
+        gc.enable()  # Objects from before the fork are frozen.
         untouched = _traces()
         for _ in range(CALLS):
             restore_signals()
@@ -71,9 +71,9 @@ def serve(worker: socket.socket) -> NoReturn:
 
 
 def receive(connection: socket.socket, size: int) -> tuple[bytes, list[int]]:
-    """One packet and its descriptors, none of which an executed program inherits.
+    """Receive one packet and its file descriptors, with close-on-exec set.
 
-    Not socket.recv_fds: it takes flags and ignores them.
+    `socket.recv_fds` cannot be used because it ignores its flags.
     """
     room = socket.CMSG_SPACE(DESCRIPTORS * _INT.size)
     data, ancillary, _, _ = connection.recvmsg(size, room, socket.MSG_CMSG_CLOEXEC)
@@ -87,7 +87,7 @@ def receive(connection: socket.socket, size: int) -> tuple[bytes, list[int]]:
 
 
 def pass_gate(descriptors: Sequence[int]) -> AgentCommand:
-    """Wait at a call's gate, and take its input and outputs; what is asked."""
+    """Wait until the executor releases a call, install its standard streams, and return its command."""
     request, *standard, gate = descriptors
     wanted = _execution.decode(os.pread(request, os.fstat(request).st_size, 0))
     os.close(request)
@@ -103,7 +103,7 @@ def pass_gate(descriptors: Sequence[int]) -> AgentCommand:
 def _perform(wanted: AgentCommand) -> int:
     try:
         if wanted.rights is not None:
-            become_user(*wanted.rights)  # who can't look into it: the kernel protects what changes its user
+            become_user(*wanted.rights)  # The kernel prevents that user from tracing this process.
         if not wanted.module:
             _execute(wanted.argv, wanted.environment)
         _set_environment(wanted.environment)
@@ -119,7 +119,7 @@ def _perform(wanted: AgentCommand) -> int:
 
 
 def program(module: str) -> Callable[[Sequence[str]], int]:
-    """What runs with a command line: an agent of ours, or the `main` of a module that does the work of a class."""
+    """Return a module's entry point: its built-in agent if it defines `AGENT`, or else its `main`."""
     loaded = importlib.import_module(module)
     if hasattr(loaded, "AGENT"):
         return partial(agent.main, loaded.AGENT)
@@ -128,7 +128,7 @@ def program(module: str) -> Callable[[Sequence[str]], int]:
 
 
 def _set_environment(wanted: dict[str, str]) -> None:
-    """Most is as in the call before, and to set it again would take longer than most monitors."""
+    """Update only the environment variables that changed. Setting all would take longer than most monitors."""
     for name in _given.keys() - wanted.keys():
         del os.environ[name]
     for name, value in wanted.items():
@@ -139,7 +139,7 @@ def _set_environment(wanted: dict[str, str]) -> None:
 
 
 def _execute(argv: tuple[str, ...], environment: dict[str, str]) -> NoReturn:
-    """As execvp does it: a file that the kernel can't run, a script without `#!`, is one for the shell."""
+    """Execute a program. Like execvp, fall back to the shell for a script without `#!`."""
     try:
         os.execve(argv[0], argv, environment)
     except OSError as error:
@@ -154,11 +154,11 @@ def _complain(text: str) -> None:
 
 
 def _let_go_of_outputs() -> bool:
-    """Whether everything that was said has arrived; the next call has outputs of its own."""
+    """Flush the call's output and redirect the standard streams to /dev/null. Return whether the flush succeeded."""
     try:
         sys.stdout.flush()
         sys.stderr.flush()
-    except (OSError, ValueError):  # nobody reads, or the agent has closed it
+    except (OSError, ValueError):  # The reader is gone, or the agent closed the stream.
         return False
     null = os.open(os.devnull, os.O_RDWR | os.O_CLOEXEC)
     for target in range(3):
@@ -168,24 +168,24 @@ def _let_go_of_outputs() -> bool:
 
 
 def _traces() -> tuple[object, ...]:
-    """What a call may leave behind that a later one would notice."""
+    """Return a snapshot of the process state that one call could leak to the next."""
     try:
         has_child = os.waitpid(-1, os.WNOHANG) is not None
     except ChildProcessError:
-        has_child = resource.getrusage(resource.RUSAGE_CHILDREN).ru_minflt > 0  # one that has ended
+        has_child = resource.getrusage(resource.RUSAGE_CHILDREN).ru_minflt > 0  # A child was already reaped.
     spaces = tuple(os.readlink(f"/proc/self/ns/{each}") for each in _SPACES)
     return has_child, threading.active_count(), os.listdir("/proc/self/fd"), os.getcwd(), spaces
 
 
 def restore_signals() -> None:
-    """As agents find them."""
+    """Reset signal handlers and the signal mask to the defaults that agents expect."""
     for number in SIGNALS:
         signal.signal(number, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
 
 
 def close_all_but(kept: int) -> None:
-    """The three standard descriptors stay as well."""
+    """Close all file descriptors except `kept` and the three standard ones."""
     for entry in os.listdir("/proc/self/fd"):
         if int(entry) > 2 and int(entry) != kept:
             with contextlib.suppress(OSError):

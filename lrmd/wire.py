@@ -1,4 +1,4 @@
-"""Bytes of the lrmd socket: msgpack maps whose `type` is the message's class name."""
+"""Encodes and decodes lrmd messages as msgpack maps, whose `type` field is the message's class name."""
 
 import msgspec
 
@@ -10,16 +10,16 @@ _from_executor: msgspec.msgpack.Decoder[ExecutorToController] = msgspec.msgpack.
 
 
 class MalformedExecutorMessage(ValueError):
-    """The frame is not a message of this socket; the text says what was expected and where."""
+    """A frame is not a valid lrmd message."""
 
 
 def encode(message: ControllerToExecutor | ExecutorToController) -> bytes:
-    """One message as the payload of a frame."""
+    """Encode a message as the payload of a frame."""
     return _encoder.encode(message)
 
 
 def decode_from_controller(payload: bytes) -> ControllerToExecutor:
-    """What a client sent. Raises MalformedExecutorMessage."""
+    """Decode a client's message. Raise `MalformedExecutorMessage` if it is invalid."""
     try:
         return _from_controller.decode(payload)
     except (msgspec.DecodeError, RecursionError) as error:
@@ -27,7 +27,7 @@ def decode_from_controller(payload: bytes) -> ControllerToExecutor:
 
 
 def decode_from_executor(payload: bytes) -> ExecutorToController:
-    """What lrmd sent. Raises MalformedExecutorMessage."""
+    """Decode a message from the executor. Raise `MalformedExecutorMessage` if it is invalid."""
     try:
         return _from_executor.decode(payload)
     except (msgspec.DecodeError, RecursionError) as error:

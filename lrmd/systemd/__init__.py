@@ -1,8 +1,9 @@
-"""Units of systemd: what runs, in a process of its own, when the executor starts, stops or monitors one.
+"""Starts, stops and monitors systemd units. Each operation runs in a process separate from the executor.
 
-- `states`: what a unit's state means for an operation; decides, and reaches nothing
-- `bus`: systemd itself, over the system bus
-- `drop_in`: the file that leaves a unit to the cluster
-- `init_script`: what a script says of a service of which systemd knows too little
-- `operation`: the program
+- `operation`: the entry point
+- `states`: pure functions that map unit states to OCF results
+- `bus`: the D-Bus client
+- `drop_in`: the drop-in file that puts a unit under cluster control
+- `init_script`: status checks by init script, for units whose state is unreliable
+- `journal`: log lines for exit reasons
 """

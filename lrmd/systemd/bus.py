@@ -1,7 +1,7 @@
-"""systemd over the system bus: the only module that knows how D-Bus is spoken.
+"""The D-Bus client for systemd. No other module uses D-Bus.
 
-Nobody rests on a signal: it says when to look again, and what is looked at are properties. So nothing is missed when
-the bus was away, and no other sender can pass for systemd.
+Signals only trigger a fresh read of the unit's properties. No change is therefore missed while the bus is down, and no
+other sender can impersonate systemd.
 """
 
 import contextlib
@@ -20,22 +20,22 @@ _MANAGER = DBusAddress("/org/freedesktop/systemd1", bus_name=_NAME, interface=f"
 _UNIT = f"{_NAME}.Unit"
 _SERVICE = f"{_NAME}.Service"
 _WITH_RESULT = ("service", "socket", "mount", "automount", "timer", "path", "swap")
-"""Kinds of units that say how they ended."""
+"""Unit types that have a `Result` property."""
 _AWAY = ("Disconnected", "NameHasNoOwner", "NoReply", "NoServer", "ServiceUnknown", "Timeout", "TimedOut")
-"""Errors of the bus that say that systemd can't be asked now."""
+"""D-Bus errors which indicate that systemd is temporarily unreachable."""
 _ERRORS = "org.freedesktop.DBus.Error."
 _REPLY_S = 25.0
-"""As libdbus waits for an answer."""
+"""The reply timeout, as in libdbus."""
 _LOOK_AGAIN_S = 1.0
-"""At the latest, even if no signal comes."""
+"""The polling interval if no signal arrives."""
 
 
 class BusAway(ConnectionError):
-    """systemd can't be asked now; that may pass."""
+    """systemd is unreachable over D-Bus, possibly only temporarily."""
 
 
 class SystemdRefusal(Exception):
-    """systemd does not do it; `name` is that of the error, such as `NoSuchUnit`."""
+    """systemd rejected a request. `name` is the error name, such as `NoSuchUnit`."""
 
     def __init__(self, name: str, text: str) -> None:
         super().__init__(text)
@@ -43,43 +43,41 @@ class SystemdRefusal(Exception):
 
 
 class Systemd:
-    """A connection to the service manager of this machine. Every call may raise BusAway and Refused."""
+    """A D-Bus connection to systemd. Every method may raise `BusAway` or `SystemdRefusal`."""
 
     def __init__(self) -> None:
-        """Connect."""
         with _as_away():
             self._connection: DBusConnection = open_dbus_connection("SYSTEM")
         self._changes: deque[Message] = deque()
-        """Signals since the last look at the unit that is followed."""
+        """The `PropertiesChanged` signals received since the last call to `state`."""
         self._ends: deque[Message] = deque()
-        """Those of jobs that have ended."""
+        """The `JobRemoved` signals received."""
 
     def close(self) -> None:
-        """Hang up."""
         self._connection.close()
 
     def load(self, unit: str) -> str:
-        """Return the path of a unit's object. There is one for every name that a unit can have."""
+        """Return a unit's D-Bus object path. Every valid unit name has one, even without a unit file."""
         return str(self._manage("LoadUnit", "s", unit)[0])
 
     def load_state(self, path: str) -> str:
-        """`loaded`, `not-found`, `masked`, `bad-setting`, `error`."""
+        """Return a unit's `LoadState`: loaded, not-found, masked, bad-setting or error."""
         return str(self._get(path, _UNIT, "LoadState"))
 
     def is_enabled(self, path: str) -> bool:
-        """Whether its file has been linked into what starts by itself."""
+        """Return whether a unit is enabled to start automatically."""
         return str(self._get(path, _UNIT, "UnitFileState")).startswith("enabled")
 
     def name(self, path: str) -> str:
-        """The unit's own name, by whichever it was loaded."""
+        """Return a unit's primary name, even if it was loaded through an alias."""
         return str(self._get(path, _UNIT, "Id"))
 
     def source(self, path: str) -> str:
-        """The file that the unit was generated from; empty for most."""
+        """Return the file from which a unit was generated, or an empty string."""
         return str(self._get(path, _UNIT, "SourcePath"))
 
     def parts(self, path: str, unit: str) -> list[str]:
-        """The units that are stopped with a service which runs nothing itself; none for every other unit."""
+        """Return the dependent units of an umbrella service that runs only `true`. Other units have none."""
         if not unit.endswith(".service"):
             return []
         programs = cast("list[tuple[object, ...]]", self._get(path, _SERVICE, "ExecStart"))
@@ -88,26 +86,26 @@ class Systemd:
         return sorted({*self._names(path, "ConsistsOf"), *self._names(path, "BoundBy")})
 
     def lasting(self, path: str, parts: Iterable[str]) -> list[str]:
-        """Those of its parts that are started with a unit and are meant to stay."""
+        """Return those of an umbrella unit's `parts` that start with it and should stay active."""
         started = {*self._names(path, "Wants"), *self._names(path, "Requires")}
         return [each for each in parts if each in started and not self._ends_by_itself(each)]
 
     def is_outdated(self, path: str) -> bool:
-        """Whether files that systemd knows of this unit have changed since it read them."""
+        """Return whether a unit's files have changed since systemd loaded them."""
         return bool(self._get(path, _UNIT, "NeedDaemonReload"))
 
     def drop_ins(self, path: str) -> list[str]:
-        """The files with additions to the unit that systemd has read."""
+        """Return the drop-in files that systemd has loaded for a unit."""
         return self._names(path, "DropInPaths")
 
     def is_being_changed(self, unit: str) -> bool:
-        """Whether something is ordered for a unit and not done yet."""
+        """Return whether a unit has a pending job."""
         return self._has_job(self.load(unit))
 
     def state(self, path: str, unit: str) -> UnitState:
-        """What it is doing; how it ended only where it has ended."""
-        self._changes.clear()  # what comes from here on may be news to who gets this
-        # The job comes first: what it was to bring about is there when it has ended.
+        """Return a unit's current state, including its result if it is inactive or failed."""
+        self._changes.clear()  # Only later signals can indicate a change from this state.
+        # Read the job first. If it has finished, the state read next includes its effect.
         has_job = self._has_job(path)
         active = str(self._get(path, _UNIT, "ActiveState"))
         sub = str(self._get(path, _UNIT, "SubState"))
@@ -121,23 +119,23 @@ class Systemd:
         return UnitState(active, sub, has_job, result, is_met)
 
     def order(self, method: str, unit: str) -> str:
-        """Have a unit started or stopped (`StartUnit`, `StopUnit`, …), whatever else was ordered; returns the job."""
+        """Queue a job such as `StartUnit` or `StopUnit`, replacing conflicting jobs, and return its path."""
         return str(self._manage(method, "ss", unit, "replace")[0])
 
     def remember(self, unit: str) -> None:
-        """Keep systemd from forgetting, before this connection ends, what became of a unit that is not needed."""
+        """Prevent systemd from unloading a unit, and so losing its result, while this connection is open."""
         self._manage("RefUnit", "s", unit)
 
     def forget_failure(self, unit: str) -> None:
-        """Forget that it has failed, and how often it was started lately."""
+        """Reset a unit's failed state and its start rate limit."""
         self._manage("ResetFailedUnit", "s", unit)
 
     def reload(self) -> None:
-        """Have all unit files read again."""
+        """Reload all unit files, like `systemctl daemon-reload`."""
         self._manage("Reload")
 
     def follow(self, paths: Iterable[str]) -> None:
-        """Have changes of units and ends of jobs told, for `wait` and `job_result`; once for a connection."""
+        """Subscribe to unit changes and finished jobs, for `wait` and `job_result`. Call this once per connection."""
         bus = Proxy(message_bus, self._connection, timeout=_REPLY_S)
         for queue, rule in (
             *((self._changes, _signal(each, "org.freedesktop.DBus.Properties", "PropertiesChanged")) for each in paths),
@@ -149,12 +147,12 @@ class Systemd:
         self._manage("Subscribe")
 
     def wait(self) -> None:
-        """Return when the unit may have changed since `state` was asked."""
+        """Wait until a unit may have changed since the last call to `state`."""
         with _as_away(), contextlib.suppress(TimeoutError):
             self._connection.recv_until_filtered(self._changes, timeout=_LOOK_AGAIN_S)
 
     def job_result(self, job: str) -> str:
-        """How this job has ended: `done`, `canceled`, `timeout`, `failed`, `dependency` …; empty where nobody told."""
+        """Return a job's result, such as `done`, `timeout` or `dependency`, or an empty string if none was received."""
         return next((str(end.body[3]) for end in self._ends if end.body[1] == job), "")
 
     def _names(self, path: str, name: str) -> list[str]:
@@ -204,5 +202,5 @@ def _as_away() -> Iterator[None]:
         if error.name.removeprefix(_ERRORS) in _AWAY:
             raise BusAway(text) from None
         raise SystemdRefusal(error.name.rpartition(".")[2], text) from None
-    except OSError as error:  # TimeoutError is one
+    except OSError as error:  # This includes TimeoutError.
         raise BusAway(str(error)) from None

@@ -1,10 +1,10 @@
-"""The drop-in that leaves a unit to the cluster while the cluster runs it.
+"""Manages the systemd drop-in file that puts a unit under cluster control.
 
-systemd does not restart it, and at a shutdown stops it after heartbeat.service, which has stopped it before. The file
-has the name that Pacemaker's has, so that never two of them say different things of one unit.
+The drop-in disables automatic restarts. It also orders the unit before heartbeat.service, so that at shutdown the
+cluster stops the unit before systemd does. It has the same file name as Pacemaker's, so that the two never conflict.
 
-That order holds for every stop of the unit while heartbeat.service is being stopped, and so for the cluster's own: it
-would wait for heartbeat, which waits for it. So the file goes first, and then systemd has to have noticed.
+While heartbeat.service is stopping, that ordering would also block the cluster's own stop of the unit, causing a
+deadlock. A stop therefore removes the drop-in first and makes systemd reload.
 """
 
 import contextlib
@@ -20,32 +20,36 @@ BEFORE = (
     if os.path.exists(NodeDirectories.from_environment().machine_certificate)
     else "heartbeat.service"
 )
-"""The unit that runs this node; what is said here of heartbeat.service holds for that of a remote machine."""
+"""The unit that runs the cluster software on this node. Remote nodes use another in place of heartbeat.service."""
 UNITS = Path("/run/systemd/system")
 NAME = "50-pacemaker.conf"
 PAST_THE_CLUSTER = "PACEKEEPER_PAST_THE_CLUSTER"
-"""In the environment of an operation that the cluster knows nothing of: nobody would remove what its monitor wrote."""
+"""An environment variable for operations run outside the cluster.
+
+Their monitors write no drop-in, as nothing would remove it.
+"""
 
 _NOTE = "run-by-the-cluster"
-"""Beside the drop-in; systemd reads only what ends in .conf."""
+"""The file next to the drop-in that lists the started units. systemd ignores it, as it does not end in .conf."""
 _TEXT = "[Unit]\nDescription=Run by the cluster: {}\nBefore={}\n"
 _OF_SERVICES = "\n[Service]\nRestart=no\n"
 
 
 def provide(unit: str, before: str = BEFORE) -> None:
-    """Write it, unless it is there. Raises OSError."""
+    """Write a unit's drop-in unless it is up to date. Raise `OSError` on failure."""
     _write(path_of(unit), _order(unit, before) + (_OF_SERVICES if unit.endswith(".service") else ""))
 
 
 def is_ours(unit: str) -> bool:
-    """Whether it is there, and not Pacemaker's."""
+    """Return whether a unit has a drop-in that Pacekeeper wrote, rather than Pacemaker."""
     return _read(path_of(unit)).startswith(_order(unit))
 
 
 def provide_for_found(unit: str) -> None:
-    """Write it for a unit that somebody else has started. Raises OSError.
+    """Write the drop-in for a unit that was started outside the cluster. Raise `OSError` on failure.
 
-    The cluster may only be watching that one, and so `Restart=` stays as it is: on, unless Pacemaker has turned it off.
+    The cluster may only be monitoring the unit, so `Restart=` is left unchanged unless Pacemaker had already disabled
+    it.
     """
     if is_there(unit):
         provide(unit)
@@ -54,14 +58,14 @@ def provide_for_found(unit: str) -> None:
 
 
 def remove(unit: str) -> None:
-    """Remove it, if it is there. Raises OSError."""
+    """Remove a unit's drop-in if it exists. Raise `OSError` on failure."""
     _remove(path_of(unit))
 
 
 def note(name: str, units: Sequence[str]) -> None:
-    """Keep which units run under a name, if that is not just the one of this name; none: forget it. Raises OSError.
+    """Record the units that were started under an alias or umbrella name. An empty list deletes the record.
 
-    An alias goes with `systemctl disable`, and a masked unit has no parts, while what was started runs on.
+    They must be stopped later even if `systemctl disable` has removed the alias or masking has hidden the dependencies.
     """
     path = path_of(name).with_name(_NOTE)
     if units and list(units) != [name]:
@@ -71,23 +75,23 @@ def note(name: str, units: Sequence[str]) -> None:
 
 
 def noted(name: str) -> list[str]:
-    """What `note` has kept."""
+    """Return the units recorded as started under this name."""
     return _read(path_of(name).with_name(_NOTE)).split()
 
 
 def units() -> list[str]:
-    """The names that have a drop-in or a note."""
+    """Return the names of all units that have a cluster drop-in or a record of started units."""
     return sorted({path.parent.stem for name in (NAME, _NOTE) for path in UNITS.glob(f"*.d/{name}")})
 
 
 def is_there(unit: str) -> bool:
     """Whether the cluster has started this unit, or found it running, and not stopped it."""
-    return os.path.exists(path_of(unit))  # which takes a name of any length
+    return os.path.exists(path_of(unit))  # Unlike Path.exists, this accepts overlong names.
 
 
 @contextlib.contextmanager
 def one_at_a_time() -> Iterator[None]:
-    """Keep the other operations from having systemd read its files now: who comes next finds it done."""
+    """Serialise daemon reloads between operations, so that later ones can find the reload already done."""
     directory = os.open(UNITS, os.O_RDONLY | os.O_CLOEXEC)
     try:
         fcntl.flock(directory, fcntl.LOCK_EX)
@@ -97,7 +101,7 @@ def one_at_a_time() -> Iterator[None]:
 
 
 def path_of(unit: str) -> Path:
-    """Where it is, or would be."""
+    """Return the path of a unit's cluster drop-in, whether or not it exists."""
     return UNITS / f"{unit}.d" / NAME
 
 
@@ -124,5 +128,5 @@ def _write(path: Path, text: str) -> None:
 
 def _remove(path: Path) -> None:
     path.unlink(missing_ok=True)
-    with contextlib.suppress(OSError):  # not there, or something else is in it
+    with contextlib.suppress(OSError):  # The directory is missing or not empty.
         path.parent.rmdir()

@@ -1,8 +1,8 @@
-"""An init script's own word on its service, for units of which systemd can't tell whether anything runs.
+"""Asks an init script for its service's status when systemd cannot determine it.
 
-A unit that systemd makes of a script is active from its start to its stop, whatever becomes of the processes.
+A unit generated from an init script stays active until it is stopped, even if its processes have died.
 
-Source: systemd-sysv-generator(8); Debian Policy, "Writing the scripts", for what a script does without its package.
+Source: systemd-sysv-generator(8); Debian Policy, "Writing the scripts", for scripts whose package was removed.
 """
 
 import os
@@ -21,7 +21,7 @@ _MAY_END_EARLY = re.compile(r"\|\|\s*exit 0\b|/init-d-script\b")
 
 
 def ask(script: str, *, is_masked: bool) -> Said:
-    """What its `status` says. Many scripts are careless with that, and so only what is plain counts."""
+    """Run a script's `status` action. Many scripts implement it poorly, so only unambiguous results are used."""
     text = read_text(Path(script))
     if not os.access(script, os.X_OK) or not _KNOWS_STATUS.search(text):
         return Said.NOTHING
@@ -35,15 +35,15 @@ def ask(script: str, *, is_masked: bool) -> Said:
 
 
 def stop(script: str, *, is_masked: bool) -> bool:
-    """Have it stop what runs outside of its unit; whether it says that it has."""
+    """Run a script's `stop` action for processes outside its unit, and return whether it succeeded."""
     return _run(script, "stop", is_masked)[0] == 0
 
 
 def _run(script: str, action: str, is_masked: bool) -> tuple[int, str]:
-    """Its exit code and all that it says; into a file, since what it leaves behind would keep a pipe open."""
+    """Run a script and return its exit code and output. A file is used because daemons would hold a pipe open."""
     with open(os.memfd_create("said"), "w+b") as said:
         ended = subprocess.run(
-            ["/bin/sh", "-c", '"$0" "$1"', script, action],  # which also runs a script without `#!`
+            ["/bin/sh", "-c", '"$0" "$1"', script, action],  # The shell also runs scripts without `#!`.
             env={**os.environ, **(DESPITE_MASK if is_masked else BY_ITSELF)},
             stdin=subprocess.DEVNULL,
             stdout=said,

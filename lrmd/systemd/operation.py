@@ -1,9 +1,8 @@
-"""The program that starts, stops or monitors one unit, and ends when that is done: `ACTION UNIT [SCRIPT]`.
+"""The program that starts, stops or monitors one systemd unit. Its arguments are `ACTION UNIT [SCRIPT]`.
 
-It judges by what runs: a unit that runs nothing itself by its parts, one without a process by its init script.
-
-Its exit codes are those of OCF agents, and it gives reasons as they do. The executor ends it when its time is over, and
-then it says what it was waiting for. What was ordered of systemd goes on; the stop that follows cancels it.
+An umbrella unit is checked through its dependent units, and a unit without a process through its init script. Exit
+codes and exit reasons follow OCF. When the executor terminates the program at its timeout, the exit reason names the
+state that it was waiting on. The systemd job continues until the following stop cancels it.
 """
 
 import contextlib
@@ -33,58 +32,58 @@ from lrmd.systemd.states import (
 from ocf.agent import Exit
 
 _AGAIN_S = 0.2
-"""Between attempts to reach the bus."""
+"""The delay between attempts to reach the bus."""
 _STOP_AGAIN_S = 1.0
-"""Between attempts to stop what runs again, or still."""
+"""The delay before stopping a unit again if it is still running or was restarted."""
 _PID_FILE_S = 5.0
-"""How long a script may deny a service whose unit has started and has no process."""
+"""How long a script may report "stopped" for a started unit that has no process."""
 _NOT_BY_US = "it was started by hand, or by another unit"
 _NOT_THERE = ("NoSuchUnit", "LoadFailed", "InvalidName", "InvalidArgs")
 
 
 class _TimeIsOver(BaseException):
-    """The executor ends this process."""
+    """Raised on SIGTERM, which the executor sends when the operation times out."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Service:
-    """What a name stands for at this moment."""
+    """The unit, dependent units and init script to which a resource's name currently resolves."""
 
     unit: str
-    """By its own name."""
+    """The unit's primary name, with aliases resolved."""
     path: str
     load_state: str
     parts: Sequence[str]
-    """What is stopped with a unit that runs nothing itself."""
+    """For an umbrella unit, the units that stop with it."""
     needed: Sequence[str]
-    """Those of the parts that have to run."""
+    """The parts that must be running."""
     script: str
-    """Its init script, where one is known."""
+    """The path of the init script, if known."""
     is_script: bool
-    """systemd has no unit for it but what it makes of the script."""
+    """Whether the service has only an init script and no native unit."""
 
     def ask_script(self, state: UnitState) -> Said:
-        """The script's word, where systemd's is not enough."""
+        """Return the init script's status, if systemd's state is not sufficient."""
         if not self.is_script and not (self.script and state.is_empty and not self.needed):
             return Said.NOTHING
         return init_script.ask(self.script, is_masked=self.load_state == "masked")
 
 
 class _Operation:
-    """One operation. The bus may go away at any time: it goes on where it was when the bus is back."""
+    """One operation on a unit. If the bus becomes unavailable, the operation resumes when it returns."""
 
     def __init__(self, name: str, script: str) -> None:
         self._name = name
         self._script = script
         self._job = ""
-        """The start that was ordered."""
+        """The path of the start job, once it is queued."""
         self._ordered: tuple[list[str], float] = [], 0.0
-        """For which units, and when."""
+        """The units being started, and the time of the request."""
         self.waits_for = "systemd has not answered"
-        """What to say when the time is over."""
+        """The reason to report if the operation times out."""
 
     def run(self, action: str) -> UnitVerdict:
-        """Carry it out, however long that takes."""
+        """Perform the action. The executor enforces the timeout."""
         do = {"start": self._start, "stop": self._stop, "monitor": self._monitor}[action]
         while True:
             try:
@@ -99,7 +98,7 @@ class _Operation:
                 return UnitVerdict(Exit.GENERIC, str(error))
 
     def with_journal(self, verdict: UnitVerdict) -> UnitVerdict:
-        """A start that has failed, with what its units have said."""
+        """Append the units' recent journal messages to the exit reason of a failed start."""
         said = journal.said_by(*self._ordered) if verdict.exit_code != Exit.OK and self._job else ""
         return UnitVerdict(verdict.exit_code, f"{verdict.reason}; its journal: {said}") if said else verdict
 
@@ -122,10 +121,10 @@ class _Operation:
             if follows:
                 systemd.wait()
             else:
-                _follow(systemd, service)  # and look once more: it may have changed before
+                _follow(systemd, service)  # Then check again, as the state may have changed before subscribing.
                 follows = True
         if verdict.exit_code == Exit.OK:
-            with contextlib.suppress(OSError, SystemdRefusal):  # it runs all the same
+            with contextlib.suppress(OSError, SystemdRefusal):  # The unit is running regardless.
                 if not drop_in.is_ours(service.unit):
                     is_enabled = systemd.is_enabled(service.path)
                     verdict = UnitVerdict(Exit.OK, "it is enabled in systemd" if is_enabled else _NOT_BY_US)
@@ -133,7 +132,7 @@ class _Operation:
         return verdict
 
     def _look(self, systemd: Systemd, service: _Service) -> UnitVerdict | None:
-        """Whether it runs; None while the state does not last."""
+        """Return the monitor result, or None while the unit is changing state."""
         if service.needed:
             return parts_monitored(self._states(systemd, service.needed))
         state = self._state(systemd, service)
@@ -141,13 +140,13 @@ class _Operation:
         return verdict and (by_script(state, service.script, service.ask_script(state)) or verdict)
 
     def _take_found(self, systemd: Systemd, service: _Service) -> None:
-        """Give what somebody else has started its place in the order of a shutdown."""
+        """Add the shutdown ordering to a unit that was started outside the cluster."""
         units = [service.unit, *service.needed]
         missing = [each for each in units if not drop_in.is_ours(each)]
         if not missing or service.load_state != "loaded" or drop_in.PAST_THE_CLUSTER in os.environ:
             return
         if systemd.state(systemd.load(drop_in.BEFORE), drop_in.BEFORE).active in ("inactive", "failed"):
-            return  # somebody looks by hand
+            return  # The cluster is not running, so this is a manual check.
         drop_in.note(self._name, units)
         for unit in missing:
             drop_in.provide_for_found(unit)
@@ -156,13 +155,13 @@ class _Operation:
     def _start(self, systemd: Systemd, service: _Service) -> UnitVerdict:
         if service.load_state == "not-found" and self._script:
             with drop_in.one_at_a_time(), contextlib.suppress(SystemdRefusal):
-                systemd.reload()  # which makes a unit of a script that is new
+                systemd.reload()  # This generates a unit for a newly installed script.
             service = self._service(systemd)
         runs = self._look(systemd, service) == UnitVerdict(Exit.OK)
         if (refusal := _unusable(service)) is not None:
             return UnitVerdict(Exit.OK) if runs else refusal
         self._take(systemd, service)
-        # Reading its files has run the generators, which may find parts on a disk that was not there before.
+        # The reload ran the generators, which may have found more units on a newly mounted disk.
         service = self._service(systemd)
         self._take(systemd, service)
         _follow(systemd, service)
@@ -171,7 +170,7 @@ class _Operation:
         if not self._job:
             states = self._states(systemd, [service.unit, *service.needed])
             for unit in (unit for unit, state in states.items() if state.active == "failed"):
-                systemd.forget_failure(unit)  # how often it may be started is the cluster's to decide
+                systemd.forget_failure(unit)  # The cluster decides how often to retry a start.
             self._ordered = [service.unit, *service.needed], time.time()
             is_dead = states[service.unit].is_running and not runs and not service.needed
             self._job = systemd.order("RestartUnit" if is_dead else "StartUnit", service.unit)
@@ -193,7 +192,7 @@ class _Operation:
         return parts_started(self._states(systemd, service.needed))
 
     def _confirmed(self, systemd: Systemd, service: _Service) -> UnitVerdict:
-        """Wait until the script, too, says that it runs: a daemon may write its pid file after the start has ended."""
+        """Wait until the init script also reports the service as running. A daemon may write its pid file late."""
         ended_at = time.monotonic()
         while True:
             state = self._state(systemd, service)
@@ -227,9 +226,9 @@ class _Operation:
                 ordered_at[unit] = time.monotonic()
             if not due:
                 systemd.wait()
-        # Reading all files takes a while, and many units are forgotten when they have stopped.
+        # Reload only now: it is slow, and often unnecessary because systemd unloads many units when they stop.
         _have_read(systemd, units)
-        if service.ask_script(UnitState("inactive")) is Said.RUNS:  # outside of its unit
+        if service.ask_script(UnitState("inactive")) is Said.RUNS:  # It runs outside its unit.
             self.waits_for = f"the unit has stopped, but by `{service.script} status` the service runs"
             if not init_script.stop(service.script, is_masked=service.load_state == "masked"):
                 return UnitVerdict(Exit.GENERIC, f"{self.waits_for}, and its `stop` has failed")
@@ -257,7 +256,7 @@ def _order_stop(systemd: Systemd, unit: str) -> None:
     try:
         systemd.order("StopUnit", unit)
     except SystemdRefusal as error:
-        if error.name != "NoSuchUnit":  # it has ended meanwhile, and others may be left
+        if error.name != "NoSuchUnit":  # That unit has already gone, but others may remain.
             raise
 
 
@@ -274,9 +273,9 @@ def _unusable(service: _Service) -> UnitVerdict | None:
 
 
 def _have_read(systemd: Systemd, units: Sequence[str]) -> None:
-    """Have the units' files read again if they have changed; units that are started at once share one reading.
+    """Reload systemd if the units' files have changed. Concurrent operations share one reload.
 
-    systemd may refuse it, because it has done so too often or /run is full. That is no reason not to start or stop.
+    systemd may refuse because of its rate limit or a full /run. The start or stop then continues anyway.
     """
     if not all(_has_read(systemd, unit) for unit in units):
         with drop_in.one_at_a_time(), contextlib.suppress(SystemdRefusal):
@@ -285,9 +284,9 @@ def _have_read(systemd: Systemd, units: Sequence[str]) -> None:
 
 
 def _has_read(systemd: Systemd, unit: str) -> bool:
-    """Whether systemd goes by the unit's files as they are now.
+    """Return whether systemd has loaded the unit's current files.
 
-    A drop-in in a new directory is news to it only when it loads a unit, and until then it denies that it is outdated.
+    `NeedDaemonReload` misses a drop-in in a new directory, so the list of loaded drop-ins is checked too.
     """
     path = systemd.load(unit)
     is_known = any(Path(file).name == drop_in.NAME for file in systemd.drop_ins(path))

@@ -1,7 +1,6 @@
-"""What the state of a unit means for an operation of the cluster.
+"""Maps the states of systemd units to the OCF results of start, stop and monitor operations.
 
-Source: org.freedesktop.systemd1(5), "Properties" of units, "JobRemoved"; Pacemaker's executor for which state of a unit
-is which exit code.
+Source: org.freedesktop.systemd1(5), "Properties" of units and "JobRemoved"; Pacemaker's executor for the exit codes.
 """
 
 from collections.abc import Mapping
@@ -11,75 +10,74 @@ from enum import Enum
 from ocf.agent import Exit
 
 NOTHING = ("/bin/true", "/usr/bin/true")
-"""What a service runs that is there for the sake of others alone, as Debian's postgresql.service is."""
+"""The commands of umbrella services, such as Debian's postgresql.service, which only group other units."""
 
 _RUNNING = ("active", "reloading", "refreshing")
 _CHANGING = ("activating", "deactivating")
-"""All other states (inactive, failed, maintenance) are of units that do not run."""
+"""Transitional states. All remaining states (inactive, failed, maintenance) mean that the unit is not running."""
 
 _WHY_NOT_STARTED = {
     "canceled": "its start was canceled: somebody ordered something else for the unit",
     "dependency": "a unit that it requires did not start",
     "timeout": "systemd gave up: it took longer than the unit's own TimeoutStartSec",
 }
-"""By the result of the job."""
+"""Exit reasons, keyed by the result of the start job."""
 
 
 @dataclass(frozen=True, slots=True)
 class UnitState:
-    """What systemd says of a unit."""
+    """A unit's state as reported by systemd."""
 
     active: str
     """`ActiveState`."""
     sub: str = ""
     """`SubState`."""
     has_job: bool = False
-    """Something is ordered and not done yet."""
+    """Whether a job is pending for the unit."""
     result: str = ""
-    """How it last ended: `exit-code`, `signal`, `timeout` …; `success`, or empty where the kind of unit has none."""
+    """The `Result` property, such as `success`, `exit-code` or `timeout`. Empty for unit types without one."""
     is_condition_met: bool = True
     is_remnant: bool = False
-    """Active without a process, which only a former file of the unit allowed: systemd does not look again."""
+    """Whether the unit is active without a process only because an earlier unit file had RemainAfterExit."""
 
     def __str__(self) -> str:
         return f"{self.active} ({self.sub})" if self.sub else self.active
 
     @property
     def is_running(self) -> bool:
-        """Whether it does what it is there for."""
         return self.active in _RUNNING
 
     @property
     def is_changing(self) -> bool:
-        """Whether it is on its way to another state."""
+        """Whether the unit is activating or deactivating."""
         return self.active in _CHANGING
 
     @property
     def is_empty(self) -> bool:
-        """Whether it is active without any process."""
+        """Whether the unit is active but has no process."""
         return self.is_running and self.sub == "exited"
 
 
 class Said(Enum):
-    """What an init script says of its service."""
+    """A service's status as reported by its init script."""
 
     RUNS = "runs"
     STOPPED = "does not run"
     REMOVED = "is not installed"
-    """It ends at once with success, whatever it is asked, as scripts do whose package is removed."""
+    """The script succeeds silently for every action, as scripts do after their package is removed."""
     NOTHING = "may run or not"
 
 
 @dataclass(frozen=True, slots=True)
 class UnitVerdict:
-    """How an operation ends."""
+    """The OCF exit code and exit reason of an operation on a unit."""
 
     exit_code: Exit
     reason: str = ""
 
 
 def monitored(state: UnitState) -> UnitVerdict | None:
-    """What a monitor says; None while the state does not last."""
+    """Return the monitor result for a unit state, or None while the unit is changing state."""
     if state.is_changing:
         return None
     if state.is_remnant:
@@ -90,7 +88,7 @@ def monitored(state: UnitState) -> UnitVerdict | None:
 
 
 def started(state: UnitState, job_result: str) -> UnitVerdict | None:
-    """What came of a start; None while nothing has."""
+    """Return the result of a start, or None while it is in progress."""
     if state.has_job or state.is_changing:
         return None
     if state.is_running:
@@ -99,14 +97,14 @@ def started(state: UnitState, job_result: str) -> UnitVerdict | None:
 
 
 def stopped(state: UnitState) -> UnitVerdict | None:
-    """What came of a stop; None while nothing has, or when something has started the unit again."""
+    """Return the result of a stop, or None while it is in progress or the unit has been started again."""
     if state.has_job or state.is_changing or state.is_running:
         return None
     return UnitVerdict(Exit.OK)
 
 
 def parts_monitored(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
-    """What a monitor says of a unit that only stands for these; None while a state does not last."""
+    """Return an umbrella unit's monitor result from its dependent units, or None while any is changing state."""
     if any(state.is_changing for state in parts.values()):
         return None
     down = _down(parts)
@@ -119,7 +117,7 @@ def parts_monitored(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
 
 
 def parts_started(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
-    """What came of the start of a unit that only stands for these; None while nothing has."""
+    """Return an umbrella unit's start result from its dependent units, or None while any is in progress."""
     if any(state.has_job or state.is_changing for state in parts.values()):
         return None
     reasons = [f"{unit}: {_why_not_started(state, '')}" for unit, state in _down(parts).items()]
@@ -127,7 +125,7 @@ def parts_started(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
 
 
 def by_script(state: UnitState, script: str, said: Said) -> UnitVerdict | None:
-    """What a monitor says where the script contradicts its unit; None where it does not."""
+    """Return the monitor result if the init script's status contradicts the unit's state, or else None."""
     if not state.is_running:
         return UnitVerdict(Exit.OK) if said is Said.RUNS else None
     if said is Said.STOPPED or (said is Said.REMOVED and state.is_empty):
@@ -137,7 +135,7 @@ def by_script(state: UnitState, script: str, said: Said) -> UnitVerdict | None:
 
 
 def _down(parts: Mapping[str, UnitState]) -> dict[str, UnitState]:
-    """Those that should run and do not. One whose conditions leave it out need not, unless all are left out."""
+    """Return the required units that are not running. Units with unmet conditions are exempt, unless all have them."""
     needed = {unit: state for unit, state in parts.items() if state.is_condition_met} or parts
     return {unit: state for unit, state in needed.items() if not state.is_running}
 
