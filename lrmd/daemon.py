@@ -410,7 +410,9 @@ class ExecutorDaemon:
                 self._log(effect)
             case EndExecutor():
                 self._run.mark_finished()
-                self._log(Note("notice", "executor.exit", f"The executor ends: {effect.reason}", {"code": effect.code}))
+                self._log(
+                    Note("notice", "executor.exit", f"The executor is exiting: {effect.reason}", {"code": effect.code})
+                )
                 self._end(effect.code)
             case _:
                 assert_never(effect)
@@ -470,7 +472,7 @@ class ExecutorDaemon:
         """Kill a meta-data action that is still running at its timeout."""
         if self._traits.is_asked(run_id):
             self._signal(SignalGroup(run_id, signal.SIGKILL))
-            self._traits.lost(run_id, f"its meta-data action did not end within {LIMIT_S:g} s")
+            self._traits.lost(run_id, f"the meta-data action timed out after {LIMIT_S:g} s")
 
     def _begin_question(self, run: ToolRun) -> Callable[[], None]:
         self._processes.spawn(run.run_id, run.launch, run.output_bytes, run.user)
@@ -487,7 +489,7 @@ class ExecutorDaemon:
                 signal_group(pid, signal.SIGKILL)
 
     def _no_traits(self, agent: AgentName, reason: str) -> None:
-        text = f"{agent}: {reason}; a change of its parameters will restart its resources"
+        text = f"{agent}: {reason}. Without meta-data, any parameter change restarts the resources that use this agent"
         self._log(Note("warning", "agent.metadata", text))
 
     def _signal(self, effect: SignalGroup) -> None:
@@ -521,7 +523,7 @@ class ExecutorDaemon:
     def _reboot(self, reason: str) -> None:
         device = self._environ.get(WATCHDOG_VARIABLE)
         if not device:
-            text = f"This node should be rebooted, but no watchdog is armed: {reason}"
+            text = f"This node must be rebooted, but no watchdog is armed. Reboot it manually. Reason: {reason}"
             self._log(Note("critical", "node.unclean", text))
             return
         self._log(Note("critical", "node.reboot", f"Rebooting this node: {reason}", {"watchdog": device}))

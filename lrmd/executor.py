@@ -130,7 +130,7 @@ class Executor:
                 self._attached = False
                 self._disown_requests()
                 if self._self_stop.mode is Mode.GRACE:
-                    self._stop_everything(f"{self._self_stop.reason}, and the controller is gone")
+                    self._stop_everything(f"{self._self_stop.reason}, and the controller has disconnected")
             case ViewChanged():
                 self._view_changed(event.state)
             case SupervisorConnected():
@@ -182,7 +182,7 @@ class Executor:
             case ListAgents():
                 self._out.append(FindAgents(message.request, message.standard, message.provider))
             case _:
-                raise AssertionError(f"{type(message).__name__} is no message of a controller")
+                raise AssertionError(f"{type(message).__name__} is not a controller message")
 
     def _greet(self, hello: Hello) -> None:
         if hello.generation > self._registry.generation:
@@ -197,7 +197,7 @@ class Executor:
         if refusal is not None:
             self._report(Refused(message.request, refusal.reason))
             event = "order.stale" if refusal.stale else "order.refused"
-            text = f"An order of {message.stamp.dc or 'the local controller'} was refused: {refusal.reason}"
+            text = f"Rejected a request from {message.stamp.dc or 'the local controller'}: {refusal.reason}"
             self._note("warning", event, text, dc=message.stamp.dc)
             return False
         if self._self_stop.mode is Mode.NORMAL and self._gate.pass_through(message.stamp):
@@ -428,7 +428,10 @@ class Executor:
     def _report_stuck(self, run: ProcessRun) -> None:
         """Report a timeout for an agent that survived SIGKILL. Its resource stays blocked until the process exits."""
         operation = run.operation
-        text = f"{operation.action} of {operation.resource or operation.agent} outlived SIGKILL; it is waited for"
+        text = (
+            f"{operation.action} of {operation.resource or operation.agent} is still running after SIGKILL. "
+            "Waiting for the process to exit. Check for hung storage or NFS mounts"
+        )
         self._note("critical", "agent.stuck", text, resource=operation.resource, run=run.run_id)
         if (owner := self._turns.owner(run.run_id)) is not None:
             resource, job = owner
@@ -449,7 +452,7 @@ class Executor:
                 pending[saved.call_id] = saved
                 if saved.call_id not in noted:
                     job = QueuedOperation("leftover", saved.call_id, saved.operation, saved.stamp, 0, self._now)
-                    self._settle(resource, job, "it had not begun when the executor died", unknown=True)
+                    self._settle(resource, job, "the executor died before the operation started", unknown=True)
         for leftover in event.leftovers:
             self._adopt(leftover, pending.get(leftover.call_id))
         for resource in self._registry.all():
@@ -489,7 +492,7 @@ class Executor:
             if job.reported:
                 pass
             elif job.operation.interval_ms == 0:
-                self._settle(resource, job, "the executor died while it ran", unknown=True)
+                self._settle(resource, job, "the executor died while the operation was running", unknown=True)
             elif job.recurring is not None and not job.recurring.cancelled:
                 self._timetable.execute(resource, job.recurring, self._now)
             elif job.recurring is not None:
@@ -533,7 +536,7 @@ class Executor:
             self._self_stop.leave = frozenset()
             return
         reason = "the messaging layer died"
-        self._note("critical", "supervisor.gone", "The messaging layer died: everything on this node is stopped")
+        self._note("critical", "supervisor.gone", "The messaging layer died. Stopping all resources on this node")
         if self._attached:
             self._self_stop.grace(reason)
             at = Milliseconds(self._now + self._settings.self_stop_grace_ms)
@@ -547,16 +550,18 @@ class Executor:
             return
         self._self_stop.begin(reason)
         if self._self_stop.next(self._registry.active) is not None:
-            self._note("warning", "self-stop.begin", f"Stopping everything in reverse order of start: {reason}")
+            self._note("warning", "self-stop.begin", f"Stopping all resources in reverse start order: {reason}")
         self._out.append(CancelTimer(_GRACE_TIMER))
         for resource in self._registry.all():
             self._timetable.end_all(resource)
             while resource.queue:
                 job = resource.queue.popleft()
                 if isinstance(job, QueuedOperation):
-                    self._settle(resource, job, f"not begun: {reason}", unknown=False)
+                    self._settle(resource, job, f"the operation was not started: {reason}", unknown=False)
                 elif job.request:
-                    self._report(Forgotten(job.request, resource.name, f"not forgotten: {reason}"))
+                    self._report(
+                        Forgotten(job.request, resource.name, f"the operation history was not cleared: {reason}")
+                    )
 
     def _continue_self_stop(self) -> None:
         """Stop the next resource once the previous stop has finished, and exit when none remain."""
@@ -583,7 +588,7 @@ class Executor:
         for name in left:
             self._registry.doubt(name)
         if left:
-            text = f"Left running, because they are not managed: {', '.join(left)}"
+            text = f"Unmanaged resources are left running: {', '.join(left)}"
             self._note("notice", "self-stop.left", text, resources=", ".join(left))
 
     def _self_stop_ended(self, resource: ResourceQueue, outcome: ExecutionOutcome) -> None:

@@ -112,7 +112,10 @@ class Turns:
     def _note_changes(self, operation: Operation, changed: tuple[str, ...]) -> None:
         """Log the names of the parameters that changed since the start. The values may be secret."""
         if changed:
-            text = f"{operation.resource} is stopped with what it was started with; changed since: {', '.join(changed)}"
+            text = (
+                f"Stopping {operation.resource} with the parameters from its start. Changed since then: "
+                f"{', '.join(changed)}"
+            )
             self._out.append(Note("info", "operation.as_started", text, {"resource": operation.resource}))
 
 

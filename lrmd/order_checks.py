@@ -32,11 +32,14 @@ class OrderGate:
     def refusal(self, stamp: OrderStamp, *, stops: bool) -> Refusal | None:
         """Return the reason to reject a request, or None. `stops` means that the request cannot start anything."""
         if stamp.view == LOCAL_VIEW:
-            return None if stops else Refusal(stale=False, reason="an order without a view may only stop a resource")
+            return None if stops else Refusal(stale=False, reason="only stop requests are accepted without a DC")
         if self.view == 0:
-            return Refusal(stale=False, reason="this node is in no view")
+            return Refusal(stale=False, reason="this node is not a cluster member")
         if stamp.view < self.view:
-            return Refusal(stale=True, reason=f"ordered in view {stamp.view}, view {self.view} holds")
+            return Refusal(
+                stale=True,
+                reason=f"the request is from membership {stamp.view}, but the current membership is {self.view}",
+            )
         return self._compared_to_newest(stamp)
 
     def pass_through(self, stamp: OrderStamp) -> bool:
@@ -50,12 +53,18 @@ class OrderGate:
         newest = self.newest
         if newest is None or (stamp.view, stamp.round) > (newest.view, newest.round):
             return None
-        seen = f"{newest.dc} has ordered in view {newest.view} round {newest.round} transition {newest.transition}"
+        seen = (
+            f"a request from {newest.dc} (membership {newest.view}, election {newest.round}, transition "
+            f"{newest.transition}) was already accepted"
+        )
         if (stamp.view, stamp.round) == (newest.view, newest.round) and stamp.dc == newest.dc:
             if stamp.transition >= newest.transition:
                 return None
-            return Refusal(stale=True, reason=f"ordered in transition {stamp.transition}, {seen}")
-        return Refusal(stale=True, reason=f"ordered by {stamp.dc} in view {stamp.view} round {stamp.round}, {seen}")
+            return Refusal(stale=True, reason=f"the request is from transition {stamp.transition}, but {seen}")
+        return Refusal(
+            stale=True,
+            reason=f"the request is from {stamp.dc} (membership {stamp.view}, election {stamp.round}), but {seen}",
+        )
 
 
 def _key(stamp: OrderStamp) -> tuple[int, int, int]:

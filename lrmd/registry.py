@@ -147,7 +147,10 @@ class Registry:
         resource.history.clear()
         if for_good and self.is_active(resource.name):
             agent = resource.started.agent if resource.started is not None else resource.agent
-            text = f"{resource.name} ({agent}) is forgotten for good and may still run here: nobody will stop it"
+            text = (
+                f"The cluster no longer tracks {resource.name} ({agent}), which may still be running on this "
+                "node. Stop it manually if needed"
+            )
             self._out.append(Note("warning", "registry.abandoned", text, {"resource": resource.name}))
             self._mark_inactive(resource)
         if resource.started is not None and resource.started.stop_failed:
@@ -212,7 +215,10 @@ class Registry:
             if name in self._resources:
                 self.active.append(name)
             else:
-                text = f"{name} may be active here, but its record is lost; it can't be stopped without an order"
+                text = (
+                    f"{name} may be running on this node, but its saved state is lost, so the executor "
+                    f"cannot stop it without the DC. Run 'crm resource refresh {name.partition('@')[0]}'"
+                )
                 self._out.append(Note("critical", "registry.lost", text, {"resource": name}))
         return restored
 

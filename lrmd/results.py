@@ -31,11 +31,11 @@ def outcome_of(event: AgentExited | AgentNotRun, run: ProcessRun) -> ExecutionOu
         reason = event.exit_reason or f"{run.operation.action} did not complete within {run.operation.timeout_ms} ms"
         exit_code, status = OcfExit.GENERIC, OperationStatus.TIMEOUT
     elif event.signal:
-        reason = f"the agent was ended by signal {event.signal}"
+        reason = f"the agent was killed by signal {event.signal}"
         exit_code, status = OcfExit.GENERIC, OperationStatus.ERROR
     elif event.exit_code == OcfExit.UNKNOWN:
         # Other nodes and the scheduler interpret this code as "no result".
-        reason = event.exit_reason or f"the agent exited with {event.exit_code}, which has no meaning"
+        reason = event.exit_reason or f"the agent exited with {event.exit_code}, which is a reserved exit code"
         exit_code, status = OcfExit.GENERIC, OperationStatus.DONE
     else:
         exit_code, status, reason = event.exit_code, OperationStatus.DONE, event.exit_reason
@@ -85,7 +85,7 @@ def lost(job: QueuedOperation, reason: str, at: int) -> Finished:
 
 def stuck(run: ProcessRun, now: Milliseconds, begun_at: Milliseconds, at: int) -> ExecutionOutcome:
     """Return the timeout outcome for an agent that survived SIGKILL."""
-    reason = f"{run.operation.action} did not complete within {run.operation.timeout_ms} ms and can't be killed"
+    reason = f"{run.operation.action} did not complete within {run.operation.timeout_ms} ms and cannot be killed"
     return ExecutionOutcome(OcfExit.GENERIC, OperationStatus.TIMEOUT, reason, "", now - begun_at, at)
 
 
@@ -132,7 +132,7 @@ def warning(result: Finished, agent: AgentName) -> Note | None:
     if result.answered(*_NO_FAILURES):
         return None
     said = " | ".join(printable(line).strip() for line in result.output.splitlines()[-_SAID_LINES:] if line.strip())
-    text = f"{name}: {result.operation.action} failed ({result.exit_code}); {agent} said: {said}"
+    text = f"{name}: {result.operation.action} failed (exit code {result.exit_code}). Output of {agent}: {said}"
     return Note("warning", "operation.failed", text[:_SAID_LENGTH], {"resource": name})
 
 

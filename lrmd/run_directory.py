@@ -169,7 +169,10 @@ class RunDirectory:
                 os.close(descriptor)
             os.replace(temporary, path)
         except OSError as error:
-            text = f"{path} can't be written: {error.strerror}; a restarted executor will not know of this change"
+            text = (
+                f"{path} cannot be written: {error.strerror}. If the executor restarts, its resource state "
+                "will be outdated"
+            )
             self._on_problem(Note("critical", "run-directory.write", text, {"path": str(path)}))
 
     def _read_all(self, prefix: str, kind: type[T]) -> list[T]:
@@ -183,7 +186,10 @@ class RunDirectory:
         except FileNotFoundError:
             return None
         except (OSError, msgspec.DecodeError) as error:
-            text = f"{path} can't be read: {error}; what it said is lost, only a probe can tell"
+            text = (
+                f"{path} cannot be read: {error}. The resource state in it is lost. Run 'crm resource "
+                "refresh' to probe the resources again"
+            )
             self._on_problem(Note("critical", "run-directory.damaged", text, {"path": str(path)}))
             return None
 

@@ -77,8 +77,8 @@ class SelfStop:
         always safe.
         """
         if self.mode is Mode.STOPPING:
-            return Refusal(stale=False, reason=f"the executor stops everything itself: {self.reason}")
-        return None if stops else Refusal(stale=False, reason=f"only stops are taken: {self.reason}")
+            return Refusal(stale=False, reason=f"the executor is stopping all resources: {self.reason}")
+        return None if stops else Refusal(stale=False, reason=f"only stop requests are accepted: {self.reason}")
 
     def next(self, active_order: list[str]) -> str | None:
         """Return the next resource to stop, or None if all have been attempted."""

@@ -62,7 +62,7 @@ class TraitsCache:
             self._spawn(asked.run_id, launch)
         except OSError as error:
             del self._asked[agent]
-            self._tell(agent, f"its meta-data action could not be started: {error.strerror}")
+            self._tell(agent, f"the meta-data action could not be started: {error.strerror}")
             return 0
         return asked.run_id
 
@@ -104,7 +104,7 @@ class TraitsCache:
             return
         try:
             if exit_code:
-                raise NoTraits(f"its meta-data action exited with {exit_code}")
+                raise NoTraits(f"the meta-data action exited with {exit_code}")
             self._known[asked.agent] = (asked.identity, describe(output))
             self._told.pop(asked.agent, None)
         except NoTraits as error:

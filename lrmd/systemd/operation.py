@@ -37,7 +37,7 @@ _STOP_AGAIN_S = 1.0
 """The delay before stopping a unit again if it is still running or was restarted."""
 _PID_FILE_S = 5.0
 """How long a script may report "stopped" for a started unit that has no process."""
-_NOT_BY_US = "it was started by hand, or by another unit"
+_NOT_BY_US = "the unit was started manually or by another unit"
 _NOT_THERE = ("NoSuchUnit", "LoadFailed", "InvalidName", "InvalidArgs")
 
 
@@ -90,7 +90,7 @@ class _Operation:
                 with contextlib.closing(Systemd()) as systemd:
                     return do(systemd, self._service(systemd))
             except BusAway as error:
-                self.waits_for = f"the system bus can't be reached, over which systemd is asked: {error}"
+                self.waits_for = f"cannot reach systemd over the system bus: {error}"
                 time.sleep(_AGAIN_S)
             except SystemdRefusal as error:
                 if error.name in _NOT_THERE:
@@ -127,7 +127,7 @@ class _Operation:
             with contextlib.suppress(OSError, SystemdRefusal):  # The unit is running regardless.
                 if not drop_in.is_ours(service.unit):
                     is_enabled = systemd.is_enabled(service.path)
-                    verdict = UnitVerdict(Exit.OK, "it is enabled in systemd" if is_enabled else _NOT_BY_US)
+                    verdict = UnitVerdict(Exit.OK, "the unit is enabled in systemd" if is_enabled else _NOT_BY_US)
                 self._take_found(systemd, service)
         return verdict
 
@@ -229,9 +229,9 @@ class _Operation:
         # Reload only now: it is slow, and often unnecessary because systemd unloads many units when they stop.
         _have_read(systemd, units)
         if service.ask_script(UnitState("inactive")) is Said.RUNS:  # It runs outside its unit.
-            self.waits_for = f"the unit has stopped, but by `{service.script} status` the service runs"
+            self.waits_for = f"the unit has stopped, but `{service.script} status` reports that the service is running"
             if not init_script.stop(service.script, is_masked=service.load_state == "masked"):
-                return UnitVerdict(Exit.GENERIC, f"{self.waits_for}, and its `stop` has failed")
+                return UnitVerdict(Exit.GENERIC, f"{self.waits_for}, and the script's `stop` action failed")
         drop_in.note(self._name, ())
         return UnitVerdict(Exit.OK)
 
@@ -267,9 +267,14 @@ def _unusable(service: _Service) -> UnitVerdict | None:
         case "not-found":
             return UnitVerdict(Exit.NOT_INSTALLED, f"there is no unit {service.unit} on this node")
         case "masked":
-            return UnitVerdict(Exit.GENERIC, f"the unit is masked: `systemctl unmask {service.unit}` permits its start")
+            return UnitVerdict(
+                Exit.GENERIC, f"the unit is masked. To allow it to start, run `systemctl unmask {service.unit}`"
+            )
         case other:
-            return UnitVerdict(Exit.GENERIC, f"systemd can't use the unit's file ({other}): see `systemctl status`")
+            return UnitVerdict(
+                Exit.GENERIC,
+                f"systemd cannot load the unit file ({other}). For details, run `systemctl status {service.unit}`",
+            )
 
 
 def _have_read(systemd: Systemd, units: Sequence[str]) -> None:
@@ -302,7 +307,7 @@ def main(argv: Sequence[str]) -> int:
     try:
         verdict = operation.with_journal(operation.run(action))
     except _TimeIsOver:
-        verdict = UnitVerdict(Exit.GENERIC, f"{action} did not end in time: {operation.waits_for}")
+        verdict = UnitVerdict(Exit.GENERIC, f"{action} timed out: {operation.waits_for}")
     except OSError as error:
         verdict = UnitVerdict(Exit.GENERIC, str(error))
     if verdict.reason:

@@ -17,9 +17,9 @@ _CHANGING = ("activating", "deactivating")
 """Transitional states. All remaining states (inactive, failed, maintenance) mean that the unit is not running."""
 
 _WHY_NOT_STARTED = {
-    "canceled": "its start was canceled: somebody ordered something else for the unit",
-    "dependency": "a unit that it requires did not start",
-    "timeout": "systemd gave up: it took longer than the unit's own TimeoutStartSec",
+    "canceled": "the start job was cancelled by another systemd job for the unit",
+    "dependency": "a required unit did not start",
+    "timeout": "the start took longer than the unit's own TimeoutStartSec",
 }
 """Exit reasons, keyed by the result of the start job."""
 
@@ -62,10 +62,10 @@ class Said(Enum):
     """A service's status as reported by its init script."""
 
     RUNS = "runs"
-    STOPPED = "does not run"
+    STOPPED = "is not running"
     REMOVED = "is not installed"
     """The script succeeds silently for every action, as scripts do after their package is removed."""
-    NOTHING = "may run or not"
+    NOTHING = "is in an unknown state"
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,7 +81,7 @@ def monitored(state: UnitState) -> UnitVerdict | None:
     if state.is_changing:
         return None
     if state.is_remnant:
-        return UnitVerdict(Exit.NOT_RUNNING, f"the unit is {state}, but nothing of it runs")
+        return UnitVerdict(Exit.NOT_RUNNING, f"the unit is {state}, but has no running process")
     if state.is_running:
         return UnitVerdict(Exit.OK)
     return UnitVerdict(Exit.NOT_RUNNING, f"the unit has failed{_how(state)}" if state.active == "failed" else "")
@@ -129,7 +129,7 @@ def by_script(state: UnitState, script: str, said: Said) -> UnitVerdict | None:
     if not state.is_running:
         return UnitVerdict(Exit.OK) if said is Said.RUNS else None
     if said is Said.STOPPED or (said is Said.REMOVED and state.is_empty):
-        reason = f"the unit is {state}, but by `{script} status` the service {said.value}"
+        reason = f"the unit is {state}, but `{script} status` reports that the service {said.value}"
         return UnitVerdict(Exit.NOT_RUNNING if state.is_empty else Exit.GENERIC, reason)
     return None
 
@@ -146,7 +146,7 @@ def _why_not_started(state: UnitState, job_result: str) -> str:
     if state.active == "failed":
         return f"the unit has failed{_how(state)}"
     return _WHY_NOT_STARTED.get(job_result) or (
-        "it started and has ended already, so that nothing is left to monitor (a oneshot needs RemainAfterExit=yes)"
+        "the unit started and then exited, so it cannot be monitored. For a oneshot service, set RemainAfterExit=yes"
     )
 
 
