@@ -1,8 +1,8 @@
-"""The mark of a drill: what is done to a node on purpose, and what has to be undone (pure functions).
+"""Reads and writes the CIB record of a running live drill, which describes the drill and how to undo it.
 
-It is the attribute `drill` of that node, acknowledged as a change of the configuration before anything is done. So
-whoever is DC has it, and every member knows that what follows is planned. Its id is always the same, so that there is
-one drill at a time.
+The mark is the target node's `drill` attribute. It is acknowledged as a configuration change before the drill acts, so
+every future DC has it and every member treats the resulting outage as planned. Its ID is fixed, which allows only one
+drill at a time.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ Kind = Literal["move", "stop", "reset"]
 KINDS: tuple[Kind, ...] = get_args(Kind)
 
 ALIVE = "drill-alive"
-"""A private attribute of the node where the command runs, which that counts up."""
+"""The private attribute that the drill command increments on its node as a keepalive."""
 SILENCE_MS = 20_000
-"""A command that has not done so for this long is dead."""
+"""The drill command is considered dead after this long without a keepalive."""
 RETURN_MS = 900_000
-"""So long a node is waited for."""
+"""How long to wait for the drilled node to rejoin."""
 START_EVERY_MS = 10_000
 
 _PAIR, _STANDBY = "drill-under-way", "standby"
@@ -37,30 +37,30 @@ _OWN_SET = re.compile(r"drill-(\w+)", re.ASCII)
 
 
 class DrillMark(msgspec.Struct, frozen=True):
-    """One drill."""
+    """The description of a running live drill."""
 
     key: str
-    """Letters and digits that no other has."""
+    """A unique alphanumeric ID."""
     kind: Kind
     node: str
     user: str
     origin: str
-    """The node where the command runs."""
+    """The node on which the drill command runs."""
     began: int
-    """Seconds since the epoch."""
+    """The start time in seconds since the epoch."""
     standby: str = "off"
-    """What the node's attribute was before, where it had one."""
+    """The value of the node's `standby` attribute before the drill."""
     by_ssh: bool = False
     """Whether the node's software can be started over ssh."""
 
     @property
     def text(self) -> str:
-        """For the log."""
+        """A short description of the drill for log messages."""
         return f"drill --{self.kind} {self.node} by {self.user}"
 
 
 def read(document: Document) -> DrillMark | None:
-    """The drill that is under way. People can write attributes, too: what is not whole is none."""
+    """Return the running drill, or None. A malformed mark, for example one edited by hand, is ignored."""
     section = document.section("nodes")
     found = f"node/instance_attributes/nvpair[@id='{_PAIR}']"
     pair = section.find(found) if section is not None else None
@@ -76,7 +76,7 @@ def read(document: Document) -> DrillMark | None:
 
 
 def write(document: Document, mark: DrillMark) -> list[Request]:
-    """Refused by the CIB while there is another one."""
+    """Return the requests that create the drill's mark. The CIB rejects them if another drill is running."""
     values = {name: getattr(mark, name) for name in ("kind", "user", "origin", "began", "standby")}
     value = urlencode(values | {"by_ssh": int(mark.by_ssh)}).replace("&", " ")
     has_entry = any(each.uname == mark.node for each in nodes(document))
@@ -87,7 +87,7 @@ def write(document: Document, mark: DrillMark) -> list[Request]:
 
 
 def hold(document: Document, mark: DrillMark) -> list[Request]:
-    """Put the node in standby. Refused once the mark is gone, when nobody would take that back."""
+    """Return the requests that put the node in standby. They fail if the mark is gone, as nothing would undo them."""
     node = node_id(document, mark.node)
     places = attribute_places(document, node, _STANDBY) or ((_set_id(mark), ""),)
     is_there = Request("modify", xpath=_own_set(mark), xml=f"{tag('nvpair', [('id', _PAIR)])}/>".encode())
@@ -95,7 +95,7 @@ def hold(document: Document, mark: DrillMark) -> list[Request]:
 
 
 def release(document: Document, mark: DrillMark) -> list[Request]:
-    """End the drill's standby; nothing where there is none."""
+    """Return the requests that end the drill's standby, if it is still set."""
     requests = []
     for holder, pair in attribute_places(document, node_id(document, mark.node), _STANDBY):
         path = f"{_SETS}/nvpair[@id='{pair}'][@value='{DRILL_STANDBY}']"
@@ -109,7 +109,7 @@ def release(document: Document, mark: DrillMark) -> list[Request]:
 
 
 def erase(document: Document, mark: DrillMark) -> list[Request]:
-    """Leave nothing of it in the configuration."""
+    """Return the requests that remove the drill's mark and standby from the configuration."""
     own = _own_set(mark)
     paths = (f"{own}/nvpair[@id='{_PAIR}']", f"{own}[not(*)]")
     return [*release(document, mark), *(Request("delete", xpath=path) for path in paths)]

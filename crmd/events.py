@@ -1,9 +1,9 @@
-"""What the controller is told (events) and what it asks its shell for (effects).
+"""The events that the controller's core receives, and the effects that it returns to the I/O shell.
 
-The shell performs the effects of one `handle` in order. `CibPatched` and `CibReplaced` come before a `ToPolicyEngine`
-that builds on them, `Persist` before the messages that say that something is kept. What the replica asks of its store
-(`cib.store`) and wants to have done apart (`cib.replication.apart`) passes as it is: each in order, outside of the
-event loop, and the result comes back as an event.
+The shell performs effects in order. `CibPatched` and `CibReplaced` precede any `ToPolicyEngine` that depends on them,
+and `Persist` precedes the messages that report a change as stored. The replica's storage (`cib.store`) and validation
+(`cib.replication.apart`) effects are passed through unchanged. They run in order outside the event loop, and their
+results return as events.
 """
 
 from __future__ import annotations
@@ -37,11 +37,11 @@ class FromHeartbeat(msgspec.Struct, frozen=True, tag=True):
 
 
 class HeartbeatGone(msgspec.Struct, frozen=True, tag=True):
-    """The heartbeat socket ended: the messaging layer of this node died."""
+    """The connection to the local heartbeat daemon closed, which means that the daemon died."""
 
 
 class ExecutorConnected(msgspec.Struct, frozen=True, tag=True):
-    """The lrmd socket is open (again); the controller greets it with Hello."""
+    """The connection to lrmd was established. The controller responds by sending `Hello`."""
 
 
 class FromExecutor(msgspec.Struct, frozen=True, tag=True):
@@ -51,42 +51,41 @@ class FromExecutor(msgspec.Struct, frozen=True, tag=True):
 
 
 class ExecutorGone(msgspec.Struct, frozen=True, tag=True):
-    """The lrmd socket ended; what is in flight there is unknown until a new lrmd answers Hello."""
+    """The connection to lrmd closed. Operations in flight are in an unknown state until a new lrmd answers `Hello`."""
 
 
 class Scheduled(msgspec.Struct, frozen=True, tag=True):
-    """The policy engine answered a Schedule."""
+    """The scheduler returned a transition graph."""
 
     request: int
     graph: Graph
     notes: tuple[str, ...] = ()
-    """Sentences for people: what cannot be done and why."""
+    """Notices that explain which actions are impossible, and why."""
     plans: tuple[str, ...] = ()
-    """Sentences for people that hold until the graph is carried out: what it does and why."""
+    """Descriptions of the planned changes and their reasons, valid until the transition completes."""
     topics: Notices = {}
     """The topics of `notes` and `plans`."""
 
 
 class ScheduleFailed(msgspec.Struct, frozen=True, tag=True):
-    """The policy engine's worker died or could not use the document; the controller tries again later."""
+    """The scheduler died or rejected its input. The controller retries later."""
 
     request: int
     reason: str
 
 
 class ClientAsked(msgspec.Struct, frozen=True, tag=True):
-    """A tool's request, other than those the shell answers from what it has (QueryCib, Subscribe,
-    AskClusterState, ListDivergences). Answered with one Answer to the same client and request id."""
+    """A client request that the I/O shell cannot answer itself. The core replies with exactly one `ToClient`."""
 
     client: int
-    """The shell's number of the connection."""
+    """The number that the I/O shell assigned to the connection."""
     request: ClientRequest
     user: str = ""
-    """Whose access lists hold, as `cib.access.lists.Subject` writes it; empty for root and the cluster's own user."""
+    """The user whose ACLs apply, formatted by `cib.access.lists.Subject`. Empty for root and the cluster user."""
     program: str = "tool"
-    """What asks, as the record of the last change names it."""
+    """The client's program name, which the CIB records as the origin of a change."""
     asker: str = ""
-    """Who asks, as the history of fencing and the log name it (`crmd.asker`)."""
+    """A description of the client for the log and the fencing history (`crmd.asker`)."""
 
 
 class WallClock(msgspec.Struct, frozen=True, tag=True):
@@ -96,13 +95,13 @@ class WallClock(msgspec.Struct, frozen=True, tag=True):
 
 
 class Paused(msgspec.Struct, frozen=True, tag=True):
-    """This process did not run for longer than deadtime; sent before anything that came in meanwhile."""
+    """This process stalled for longer than deadtime. This event precedes all input that arrived during the stall."""
 
     duration_ms: int
 
 
 class ErrandDone(msgspec.Struct, frozen=True, tag=True):
-    """What a DoErrand asked for is done."""
+    """The result of a task that `DoErrand` requested."""
 
     sender: str
     number: int
@@ -110,27 +109,26 @@ class ErrandDone(msgspec.Struct, frozen=True, tag=True):
 
 
 class Link(NamedTuple):
-    """One attempt to talk to a remote machine."""
+    """Identifies one connection attempt to a remote node, and the resulting stream."""
 
     node: str
     number: int
 
 
 class FromLink(msgspec.Struct, frozen=True, tag=True):
-    """A remote machine says something."""
+    """A message arrived from a remote node."""
 
     link: Link
     message: MachineToMember
 
 
 class LinkEnded(msgspec.Struct, frozen=True, tag=True):
-    """A link could not be made, or has ended without CloseLink."""
+    """A link to a remote node could not be established, or closed unexpectedly."""
 
     link: Link
     reason: str
     stranger: bool = False
-    """Trying again is of no use: the machine is not known to the cluster, or another program answers. `reason` says
-    what to do."""
+    """Whether the peer could not be authenticated, so that retrying is pointless. `reason` then explains the fix."""
 
 
 Event = (
@@ -157,36 +155,35 @@ Event = (
 
 
 class ToHeartbeat(msgspec.Struct, frozen=True, tag=True):
-    """Send on the heartbeat socket (drop it when there is none)."""
+    """Send a message to the heartbeat daemon, or drop it if there is no connection."""
 
     message: ControllerToHeartbeat
 
 
 class ToExecutor(msgspec.Struct, frozen=True, tag=True):
-    """Send on the lrmd socket (drop it when there is none; ExecutorGone tells the controller)."""
+    """Send a message to lrmd, or drop it if there is no connection."""
 
     message: ControllerToExecutor
 
 
 class CibPatched(msgspec.Struct, frozen=True, tag=True):
-    """The replica took this patch: tell the subscribers, and the worker if there is one."""
+    """The local replica applied a patch. Forward it to the subscribers and the scheduler."""
 
     patch: Patch
     version: tuple[int, int, int]
 
 
 class CibReplaced(msgspec.Struct, frozen=True, tag=True):
-    """The replica has another document (`Controller.document`): tell the subscribers, load it into the worker."""
+    """The local CIB was replaced as a whole. Send `Controller.document` to the subscribers and the scheduler."""
 
     version: tuple[int, int, int]
 
 
 class ToPolicyEngine(msgspec.Struct, frozen=True, tag=True):
-    """Ask the policy engine with the document as it is now; start a worker if there is none.
+    """Run the scheduler on the current CIB. The reply is `Scheduled` or `ScheduleFailed` with the same `request`.
 
-    Answered with Scheduled or ScheduleFailed of the same `request`. `at` is the wall clock in seconds that the rules
-    go by. `version` and `configuration` (the digest of what is configured) are those of the document that is meant, by
-    which the worker knows that its own is the same. Of what is `busy` the graph is independent.
+    `at` is the Unix time for evaluating rules. The scheduler verifies its copy of the CIB with `version` and the
+    `configuration` digest. It omits all actions that depend on the `busy` resources.
     """
 
     request: int
@@ -197,38 +194,38 @@ class ToPolicyEngine(msgspec.Struct, frozen=True, tag=True):
 
 
 class StopWorker(msgspec.Struct, frozen=True, tag=True):
-    """This node is not DC any more: the policy engine's worker may go (or stay warm without being fed)."""
+    """This node is no longer DC, so the I/O shell may stop the scheduler process."""
 
 
 class ToClient(msgspec.Struct, frozen=True, tag=True):
-    """Send this to the client."""
+    """Send a reply to a client."""
 
     client: int
     reply: ClientReply
 
 
 class StateChanged(msgspec.Struct, frozen=True, tag=True):
-    """`state` (its id is 0) differs from the last one: for subscribers and AskClusterState."""
+    """The cluster state changed. Publish it to subscribers and use it to answer `AskClusterState`."""
 
     state: ClusterState
 
 
 class KeepInput(msgspec.Struct, frozen=True, tag=True):
-    """Store the policy engine's input of this transition (pe-input-N) as it is in the worker's document now."""
+    """Save the current CIB as the scheduler input of a transition (pe-input-N)."""
 
     transition: int
     severity: str
-    """`input`, or `error` when the policy engine noted an error."""
+    """The file series, as in pe-input-N."""
 
 
 class FencingRecorded(msgspec.Struct, frozen=True, tag=True):
-    """The history of fencing has another record, or another state of one: for those who are told what happens."""
+    """A record in the fencing history was added or updated. Alerts and incidents observe this effect."""
 
     record: FenceRecord
 
 
 class DoErrand(msgspec.Struct, frozen=True, tag=True):
-    """Do this for a tool at a member, outside the event loop; ErrandDone brings the answer."""
+    """Perform a node task in the background for a client on member `sender`. The result is `ErrandDone`."""
 
     sender: str
     number: int
@@ -237,21 +234,21 @@ class DoErrand(msgspec.Struct, frozen=True, tag=True):
 
 
 class OpenLink(msgspec.Struct, frozen=True, tag=True):
-    """Connect to a remote machine. Nothing is sent before it has shown the certificate of that node."""
+    """Connect to a remote node. No message is sent until the peer has presented that node's certificate."""
 
     link: Link
     address: MachineAddress
 
 
 class OverLink(msgspec.Struct, frozen=True, tag=True):
-    """Send to a remote machine, as soon as the link stands."""
+    """Send a message to a remote node as soon as the link is established."""
 
     link: Link
     message: MemberToMachine
 
 
 class CloseLink(msgspec.Struct, frozen=True, tag=True):
-    """End a link: after what was sent where it stands, else at once and without a word."""
+    """Close a link after sending its queued messages, or cancel the attempt if it is not established yet."""
 
     link: Link
 
@@ -280,27 +277,27 @@ Effect = (
 
 
 class ControllerSettings(msgspec.Struct, frozen=True):
-    """What the shell gives a new controller; bounds are named and may be shortened in tests."""
+    """The identity and timeouts of a controller. Tests may shorten the timeouts."""
 
     node: str
     incarnation: int
-    """Differs from that of every earlier controller of this node (the shell: CLOCK_BOOTTIME in ms at start)."""
+    """A number that distinguishes this controller from earlier ones on the node. The daemon uses its start time."""
     uuid: str
-    """Marks this controller's transitions in transition keys; any text without colons that is unique."""
+    """A unique string without colons that identifies this controller in transition keys."""
     vote_bound_ms: int = 1000
-    """How long an election waits for a member whose crmd is said to be up."""
+    """How long an election waits for the vote of a running controller."""
     join_bound_ms: int = 5000
-    """How long the DC waits for a member's join request or confirmation before it counts its crmd as gone."""
+    """How long the DC waits for a member's join request or confirmation before treating its controller as gone."""
     beat_ms: int = 1000
-    """How often the DC says that it is there; after four silent periods the members elect again."""
+    """The interval between the DC's status broadcasts. Four missed intervals trigger a new election."""
     resend_ms: int = 2000
-    """How long a result or a forwarded request may be without an answer before it is sent again."""
+    """How long to wait for the acknowledgement of a result before resending it."""
     leave_bound_ms: int = 10_000
     """How long a stopping node waits for a DC before it stops its resources itself."""
     last_transition: int = 0
-    """The number of the last one whose input this node has kept: a transition has one number, in logs and files."""
+    """The number of the last saved scheduler input. Numbering continues from it, so that logs and files agree."""
 
 
 def seconds(at: Milliseconds, offset_ms: int) -> int:
-    """The wall clock in whole seconds at a monotonic time, given what WallClock said."""
+    """Convert a monotonic time to Unix time in seconds, using the offset from `WallClock`."""
     return (at + offset_ms) // 1000

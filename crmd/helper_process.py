@@ -1,4 +1,4 @@
-"""A process that the controller keeps beside itself; it ends with its standard input, and so with the controller."""
+"""Runs a helper process that exits when its standard input closes, and therefore together with the controller."""
 
 from __future__ import annotations
 
@@ -11,16 +11,13 @@ from ipc.output import rotation_waits
 
 
 class HelperProcess:
-    """One at a time."""
+    """Runs one child process at a time and forwards log rotation to it."""
 
     def __init__(self) -> None:
         self._process: asyncio.subprocess.Process | None = None
 
     async def run(self, command: Sequence[str]) -> int:
-        """Start it and wait for its end; returns the exit code. Cancelled, it kills the process.
-
-        Raises OSError when it can't be started.
-        """
+        """Run the command and return its exit code. Cancellation kills it. Raise `OSError` if it cannot be started."""
         with rotation_waits():
             process = await asyncio.create_subprocess_exec(*command, stdin=asyncio.subprocess.PIPE)
         self._process = process
@@ -33,7 +30,7 @@ class HelperProcess:
             await process.wait()
 
     def reopen_logs(self) -> None:
-        """The file that the process logs to was renamed."""
+        """Make the process reopen its log file after rotation."""
         if self._process is not None:
             with contextlib.suppress(ProcessLookupError):
                 self._process.send_signal(signal.SIGHUP)

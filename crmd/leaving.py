@@ -1,7 +1,7 @@
-"""How this node leaves in good order: it asks to be emptied, leaves running what nobody manages, and goes.
+"""Shuts the local node down cleanly: managed resources move away, and unmanaged ones are left running.
 
-The wish to leave is a node attribute, so the policy engine moves everything away and then says do_shutdown. Without a
-DC that hears of it within a bound, the node stops its resources itself (`crmd.member.shutdown`).
+The node sets its `shutdown` attribute, so the scheduler moves its resources and then schedules do_shutdown. If no DC
+responds in time, the node stops its resources itself (`crmd.member.shutdown`).
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from ipc.units import Milliseconds
 
 
 class Leaving:
-    """Owns the wish to leave, and what is left running."""
+    """Tracks the local node's shutdown request and the resources that it leaves running."""
 
     def __init__(
         self,
@@ -39,7 +39,7 @@ class Leaving:
         local_replica: LocalReplica,
         all_know: Callable[[str], bool],
     ) -> None:
-        """`all_know` says whether all members have an ability."""
+        """Create the component. `all_know` returns whether all members support a capability."""
         self._outbox = outbox
         self._me = settings.node
         self._bound_ms = settings.leave_bound_ms
@@ -50,26 +50,26 @@ class Leaving:
         self._local_replica = local_replica
         self._all_know = all_know
         self.reason = ""
-        """Why this node is to stop; empty: it is not."""
+        """The reason for the shutdown, or empty if none was requested."""
         self.due = False
-        """Whether nothing holds it any more."""
+        """Whether the node is ready to leave the cluster."""
         self.left_running: tuple[str, ...] = ()
-        """What goes on when it has left."""
+        """The resources that keep running after the node has left."""
         self._asked_at = Milliseconds(0)
         self._let_go_by: LetGo | None = None
-        """Who lets this node go (nobody's order has no key), while what it leaves running is being written down."""
+        """The permission to leave, held while the left-running mark is written. Its key is empty if no DC sent it."""
         self._leaves: tuple[LeftResource, ...] = ()
-        """What was written down last."""
+        """The resources in the most recently written left-running mark."""
         self._told_waits = ""
 
     def forget(self) -> None:
-        """The messaging layer died, and with it the wish."""
+        """Cancel the shutdown request because the heartbeat daemon that sent it has died."""
         self.reason, self.due, self.left_running = "", False, ()
 
-    # wishing
+    # Requesting the shutdown
 
     def asked(self, reason: str, now: Milliseconds) -> None:
-        """Somebody wants this node to stop."""
+        """Begin shutting this node down."""
         if not self.reason:
             self._asked_at = now
         self.reason = reason or "asked to stop"
@@ -78,14 +78,14 @@ class Leaving:
         if self._member.serving:
             self._wish(now)
         if self._membership.view is None or self._me not in self._cib.node_names():
-            # No DC will hear of it, or the policy engine doesn't know this node: there is nothing to wait for.
+            # No DC can receive the request, or the scheduler does not know this node, so do not wait.
             self._node.local_stop.begin(f"this node is to stop: {self.reason}")
 
     def _wish(self, now: Milliseconds) -> None:
         self._local_replica.write(NodeWrite(), tuple(self._cib.ask_to_leave(self._me)), now)
 
     def _limit(self) -> Milliseconds | None:
-        """When this node leaves by itself (shutdown-escalation)."""
+        """Return the shutdown-escalation deadline, after which this node stops waiting for the DC."""
         bound = self._cib.options().shutdown_escalation_ms
         return Milliseconds(self._asked_at + bound) if bound else None
 
@@ -94,14 +94,14 @@ class Leaving:
         self._outbox.timer(LEAVE_TIMER, min(wait, limit) if limit is not None and limit > now else wait)
 
     def waited(self, now: Milliseconds) -> None:
-        """LEAVE_TIMER fired.
+        """Repeat or escalate the shutdown request when `LEAVE_TIMER` expires.
 
-        A stopping node without a DC that hears it stops its resources itself; to one that does it says so again, since
-        the wish may have been lost with the DC before. One that does not let it go in time is not waited for.
+        The request is repeated because it may have been lost with a previous DC. If there is no DC, or
+        shutdown-escalation has expired, the node stops its resources itself.
         """
         limit = self._limit()
         over = limit is not None and limit <= now
-        # Who is alone has nobody to wait for: nobody takes anything over, nor fences this node for a stop that failed.
+        # A lone node need not wait: no other node can take its resources or fence it after a failed stop.
         alone = self._membership.names == (self._me,)
         if over or (alone and self._node.active.stop_failed()):
             late = "the cluster did not move them away within shutdown-escalation"
@@ -115,7 +115,7 @@ class Leaving:
             self._node.local_stop.begin(f"nobody moves them away: {self.reason}")
 
     def _may_stay(self) -> frozenset[str] | None:
-        """What may be left running here; None where not all members would heed it."""
+        """Return the resources that may be left running, or None unless all members honour the left-running mark."""
         if not self._member.serving or not self._all_know(LEFT_RUNNING):
             return None
         unasked = unmanaged(self._cib.document, self._me)
@@ -123,7 +123,7 @@ class Leaving:
         return frozenset((*active, *self._node.active.stop_failed()))
 
     def tell_waits(self, *, gone: bool) -> None:
-        """Tell who asked this node to stop what is waited for, whenever that changes."""
+        """Report to `heartbeat stop` what the shutdown is waiting for, whenever that changes."""
         waits = self._waits() if self.reason and not gone else ""
         if waits and waits != self._told_waits:
             self._outbox.put(ToHeartbeat(StopWaits(waits)))
@@ -137,18 +137,21 @@ class Leaving:
         reason = f", as the stop of {failed} failed: 'crm resource cleanup' has it tried again" if failed else ""
         return f"{names} still runs here{reason}{following}"
 
-    # going
+    # Leaving
 
     def everything_stopped(self, stopped: EverythingStopped, now: Milliseconds) -> None:
-        """This node stopped by itself what it could."""
+        """Continue the shutdown after this node has stopped as many resources as it could by itself."""
         if self.reason and stopped.may_go_on and self._member.serving:
             self.let_go(LetGo(self._member.term.dc, "", leave_running=True), now)
         else:
             self.due = self.due or bool(self.reason)
 
     def let_go(self, by: LetGo, now: Milliseconds) -> None:
-        """This node may go: everything that is managed was stopped. What still runs is left alone, once the mark that
-        keeps it from being started elsewhere is on the others' disks."""
+        """Leave the cluster now that all managed resources have stopped.
+
+        Any remaining resources are left running, but only after the other nodes have stored the mark that prevents
+        starting them elsewhere.
+        """
         scores = self._cib.transient(self._me)
         self._leaves = tuple(
             LeftResource(name, promoted, scores.get(promotion_score_name(name), ""))
@@ -166,7 +169,7 @@ class Leaving:
         self._go(by, ())
 
     def mark_written(self, key: str, refusal: str, now: Milliseconds) -> None:
-        """What is left running was written down, or could not be."""
+        """Continue the shutdown after the left-running mark has been written. `refusal` is the error, if any."""
         by = self._let_go_by
         if by is None or by.key != key:
             return
@@ -201,7 +204,7 @@ class Leaving:
             self._outbox.note("warning", "leave.no_quorum", text)
 
     def last_word(self, view: int) -> StopReady:
-        """What the messaging layer has to know of what may run here when this node has gone."""
+        """Return the final message to the cluster stack, which lists the resources that may still run on this node."""
         return StopReady(self.left_running, view, self._node.active.awaited())
 
     def _answer(self, by: LetGo, answer: OrderDone) -> None:
@@ -209,8 +212,11 @@ class Leaving:
             self._outbox.say(by.dc, answer)
 
     def fenced_alive(self, reason: str) -> None:
-        """This node was fenced and is alive: a fabric cut off its disks alone, or the device was wrong. The others
-        start what runs here, so it reboots unless somebody wants it otherwise."""
+        """Reboot, or stop the cluster software if so configured, after learning that this running node was fenced.
+
+        This happens with storage fencing or a misconfigured device. Other nodes are about to start this node's
+        resources.
+        """
         if self.due:
             return
         self.due = self._cib.options().fencing_reaction == "stop"

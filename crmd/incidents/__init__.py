@@ -1,17 +1,17 @@
-"""What went wrong and what came of it, as each node saw it: cause, what the cluster did, how long a service was away.
+"""Records incidents on every node: their cause, the cluster's response and the resulting downtime.
 
-    records     an incident, and the accounts of several nodes as one
-    facts       what happened, from what the controller hears and does
-    chronicle   puts facts together; whether a service is served it takes from `pengine.explain.services`
-    grouping    assigns steps and outages to incidents by their cause, which `pengine.causes` traces
-    node_losses combines the loss of a node with its fencing
-    wording     renders steps as text
-    released    parses the steps that released versions recorded
-    recorder    the pure core that decides when to query the scheduler's worker
-    starts      where each primitive has come up, and how long that took
-    last_drill  what the nightly drill has answered
-    files       what a node keeps of them
-    tracker     has the policy engine's process look, writes, and tells alerts of services
+- `crmd.incidents.records`: the stored types, and merging the records of several nodes
+- `crmd.incidents.facts`: extracts observations from the controller's events and effects
+- `crmd.incidents.chronicle`: turns observations and service states into outages and incidents
+- `crmd.incidents.grouping`: groups steps and outages by their cause, which `pengine.causes` traces
+- `crmd.incidents.node_losses`: combines the loss of a node with its fencing
+- `crmd.incidents.wording`: renders headlines and steps as text
+- `crmd.incidents.released`: parses the steps that earlier releases recorded
+- `crmd.incidents.recorder`: the core that decides when to query the scheduler process
+- `crmd.incidents.starts`: where each resource last started, and how long that took
+- `crmd.incidents.last_drill`: the result of the nightly drill
+- `crmd.incidents.files`: the files on disk
+- `crmd.incidents.tracker`: the I/O shell, which also sends service alerts
 
-Nothing here decides about the cluster, and the controller waits for none of it.
+Incident recording never influences the cluster, and the controller never waits for it.
 """

@@ -33,50 +33,56 @@ from pengine.explain.service_values import Service, ServicePart
 FENCING_MS = 5000
 """A node may have lost power this long before its fencing is confirmed."""
 RESTART_MS = 300_000
-"""A service that was stopped on request and runs again within this time was restarted, and away."""
+"""A requested stop is recorded as a restart, with downtime, if the service runs again within this time."""
 LATE_MS = 2000
-"""So far a look may be behind the agents: an operation is in the CIB when it has run for a second."""
+"""How far a service report may lag behind the agents. An operation appears in the CIB only after a second."""
 
 
 class UnfinishedIncidents(Struct):
-    """What a node's next controller goes on with."""
+    """The incident state that is saved for the node's next controller."""
 
     since: int
-    """When this node began to keep incidents."""
+    """When this node began recording incidents."""
     served: list[str] = []
     incidents: list[Incident] = []
 
 
 class Chronicle:
-    """Owns the incidents that are not over. Invariant: a service has at most one outage that has not ended."""
+    """Builds incidents and outages from observations. A service has at most one open outage."""
 
     def __init__(self, node: str, kept: UnfinishedIncidents, alive_at: int) -> None:
-        """`alive_at`: when the controller that left `kept` was known to run last."""
+        """Resume from the saved state `kept`.
+
+        `alive_at` is when the previous controller was last known to be running.
+        """
         self._node = node
         self._since = kept.since
         self._incidents = OpenIncidents(node, [each for each in kept.incidents if each.steps])
         self._losses = NodeLosses(node, self._incidents)
         self._services: dict[str, Service] = {}
         self._parts: dict[str, tuple[str, ServicePart]] = {}
-        """By primitive, with the name of its service."""
+        """The service name and the service part of each primitive."""
         self._places: dict[str, set[str]] = {}
         self._away = {each.service: (one, each) for one in self.open for each in one.outages if not each.back_at}
         self._stopped: dict[str, Outage] = {}
-        """On request, and not long ago."""
+        """The services that were recently stopped on request."""
         self._unwatched: dict[str, int] = {}
-        """Since when nobody knows of a service that was served."""
+        """When the state of each previously available service became unknown."""
         self._doubted: dict[str, int] = {}
-        """Since when a service has not counted as served, although nothing shows that it stopped."""
+        """When each service ceased to be reported as available, although no result shows that it stopped."""
         self._unconfirmed: dict[str, set[str]] = {}
         """The last nodes of the services whose outage no operation or node loss has confirmed."""
         self._added: set[str] = set()
-        """Parts that were added to a running service and have yet to start. Waiting for them is no outage."""
+        """Resources that were added to a running service and have not started yet.
+
+        Waiting for them is not an outage.
+        """
         self._last_nodes: dict[str, str] = {}
         """A node on which each part was last seen running."""
         self._unmissed: set[str] = set()
-        """Nodes that were switched off before they were missed. Until then looks show them as they were."""
+        """Nodes that were fenced but are not yet reported as lost. Service reports still show their old state."""
         self._down_until: dict[str, int] = {}
-        """Until when looks have shown that a service was down."""
+        """The latest time at which each service was reported as down."""
         self._is_idle = False
         self._changed_at = 0
         """The time of the first change since the previous report."""
@@ -105,7 +111,7 @@ class Chronicle:
 
     @property
     def unfinished(self) -> UnfinishedIncidents:
-        """All that is to outlive this controller."""
+        """The state to save for the node's next controller."""
         assumed = self._unwatched | self._doubted
         served = [name for name, each in self._services.items() if each.is_served or name in assumed]
         return UnfinishedIncidents(self._since, served, self.open)
@@ -120,7 +126,7 @@ class Chronicle:
         is_idle: bool,
         quorate: bool,
     ) -> list[Incident]:
-        """Go on with what has happened since `changed_at`, and with how things are `at`; returns what is over."""
+        """Apply the facts since `changed_at` and the service states at time `at`. Return the incidents that ended."""
         self._is_idle, self._changed_at = is_idle, changed_at
         self._learn(each for each in services if each.name not in self._services or not self._services[each.name].parts)
         for fact in sorted(facts, key=lambda fact: fact.at):
@@ -156,7 +162,7 @@ class Chronicle:
         return self._come_to_rest()
 
     def traced(self, causes: Sequence[Cause | None]) -> list[Incident]:
-        """Take the cause of each interruption in `untraced`; returns the incidents that have ended."""
+        """Record the cause of each interruption in `untraced`, and return the incidents that ended."""
         untraced, self._incidents.untraced = self._incidents.untraced, []
         for (_, incident), cause in zip(untraced, causes, strict=True):
             target = self._incidents.resolve(incident, self._losses.with_drill(cause) if cause is not None else None)
@@ -255,7 +261,7 @@ class Chronicle:
         if was_served and not self._is_served(name):
             incident = incident or self._stopping(fact, name)
             self._goes(incident, Outage(name, fact.began - fact.interval_ms))
-        elif fact.has_failed and incident is not None and not self._is_served(name):  # it was to start, and does not
+        elif fact.has_failed and incident is not None and not self._is_served(name):  # The service failed to start.
             self._goes(incident, self._stopped.pop(name, Outage(name, fact.began, fact.at)))
         is_other_replica = part.promoted and not is_start and fact.node not in self._unconfirmed.get(name, ())
         if fault is not None or not (fact.task == "probe" or is_other_replica):
@@ -263,7 +269,7 @@ class Chronicle:
         if name in self._away and not self._is_served(name):
             outage = self._away[name][1]
             is_down = fact.task in ("stop", "demote", "monitor") and fact.status != OperationStatus.PENDING
-            if fact.has_failed and fact.task == "stop":  # it may serve on, until its node is fenced
+            if fact.has_failed and fact.task == "stop":  # It may keep running until its node is fenced.
                 outage.lost_with = fact.node
             elif is_down or (fault is not None and fault.code == Code.NOT_RUNNING):
                 outage.down_at = outage.down_at or fact.at
@@ -295,7 +301,7 @@ class Chronicle:
         interruption = Interruption(fact.resource, fact.node, fact.began - LATE_MS, fact.at)
         return self._incidents.of_failure.get((name, "")) or self._incidents.begin_untraced(interruption)
 
-    # looks
+    # service reports
 
     def _compare(self, service: Service, at: int) -> None:
         """Apply the reported state of a service where the facts have left something out."""
@@ -345,7 +351,7 @@ class Chronicle:
         last_nodes = self._unconfirmed.get(name)
         if last_nodes is not None and (not last_nodes or last_nodes.intersection(service.nodes)):
             self._withdraw(name)
-        # One that went with a fenced node was away; of this node's own pause nobody else may know.
+        # A service on a fenced node was certainly down. Other nodes may not know about this node's own pause.
         elif incident.is_whole or (outage.lost_with and outage.down_at) or outage.lost_with == self._node:
             self._is_back(name, max(down_until, outage.down_at) or at, at, service.nodes)
         else:  # this node has not seen when the service returned, or whether it ever stopped; others have

@@ -1,4 +1,4 @@
-"""What happened, as far as incidents are made of it. Times are milliseconds since the epoch, by this node's clock."""
+"""The observations from which incidents are built. Times are milliseconds since the epoch on the local clock."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pengine.causes.occurrence import Code, Occurrence, Result
 from stonith.messages import MANUAL, FenceRecord
 
 CLOCKS_APART_MS = 120_000
-"""A time that another node names is believed where it is no longer ago than that."""
+"""Another node's timestamp is used only if it is within this distance of the local estimate."""
 
 
 class OperationEnded(Struct, frozen=True):
@@ -28,7 +28,7 @@ class OperationEnded(Struct, frozen=True):
 
     at: int
     began: int
-    """At the earliest."""
+    """The earliest time at which the operation may have started."""
     node: str
     resource: str
     task: str
@@ -42,7 +42,7 @@ class OperationEnded(Struct, frozen=True):
     part: str = ""
     guest: str = ""
     has_sibling: bool = False
-    """See `Result` for these four."""
+    """See `Result` for `bundle`, `part`, `guest` and `has_sibling`."""
 
     @property
     def failure(self) -> Occurrence:
@@ -60,7 +60,7 @@ class NodeLost(Struct, frozen=True):
     why: str = ""
     """For display. Empty if nothing is known except that its heartbeats stopped."""
     inside: tuple[str, ...] = ()
-    """The nodes of bundles whose containers ran there."""
+    """The bundle nodes whose containers ran on the lost node."""
     is_guest: bool = False
 
     @property
@@ -70,11 +70,11 @@ class NodeLost(Struct, frozen=True):
 
 
 class OutOfView(Struct, frozen=True):
-    """This node has lost its view, as by a pause. It may be the only one left to tell of that time."""
+    """The local node dropped out of the membership, for example after a pause. No other node may have recorded this."""
 
     at: int
     ran_at: int
-    """Until when it is known to have run."""
+    """The last time at which the node is known to have been running."""
     why: str
 
 
@@ -90,7 +90,7 @@ class Fenced(Struct, frozen=True):
 
     @property
     def is_off(self) -> bool:
-        """Whether it succeeded."""
+        """Whether the fencing succeeded."""
         return self.event.code != Code.FENCING_FAILED
 
 
@@ -103,7 +103,7 @@ class FencingBegan(Struct, frozen=True):
 
 
 class Came(Struct, frozen=True):
-    """A node is there again."""
+    """A node joined or rejoined the cluster."""
 
     at: int
     node: str
@@ -116,7 +116,7 @@ class PeersRan(Struct, frozen=True):
 
 
 class Drilled(Struct, frozen=True):
-    """A drill has begun, or with None ended."""
+    """A live drill started, or ended if `mark` is None."""
 
     at: int
     mark: drill_mark.DrillMark | None
@@ -126,12 +126,12 @@ Fact = OperationEnded | NodeLost | OutOfView | FencingBegan | Fenced | Came | Pe
 
 
 def of_result(result: Result) -> OperationEnded:
-    """What the policy engine's process has found in a patch."""
+    """Convert an operation result that the scheduler process found in a CIB patch into an observation."""
     entry = result.entry
     latest, named = result.at_ms - entry.exec_ms, entry.last_rc_change * 1000
     began = min(latest, named) if abs(latest - named) < CLOCKS_APART_MS else latest - 1000
     task = "probe" if entry.operation == "monitor" and not entry.interval_ms else entry.operation
-    key = f"{entry.node} {entry.resource} {entry.call_id} {entry.last_rc_change}"  # calls count anew at a boot
+    key = f"{entry.node} {entry.resource} {entry.call_id} {entry.last_rc_change}"  # Call IDs restart at boot.
     resource = base_name(entry.resource)
     return OperationEnded(
         result.at_ms, began, entry.node, resource, task, entry.interval_ms, entry.has_failed, entry.exit_reason, key,
@@ -140,7 +140,7 @@ def of_result(result: Result) -> OperationEnded:
 
 
 class FactCollector:
-    """Takes from the controller's events and effects what is not in the results of operations."""
+    """Extracts membership, fencing and drill observations from the controller's events and effects."""
 
     def __init__(self, deadtime_ms: int) -> None:
         self._deadtime_ms = deadtime_ms
@@ -148,12 +148,15 @@ class FactCollector:
         self._pause = (0, 0)
         """When this controller's last long pause began and ended."""
         self._fencing: set[str] = set()
-        """Keys of the records that were seen pending: a node that comes is given those of other days, too."""
+        """The fencing records seen as pending.
+
+        This separates new results from the history that a joining node receives.
+        """
         self._remotes = RemoteWatch()
         self._drill: drill_mark.DrillMark | None = None
 
     def facts(self, event: Event, effects: Sequence[Effect], document: Document, at: int, now: int) -> Iterator[Fact]:
-        """`now` is the same instant as `at`, on the controller's clock."""
+        """Yield the observations in an event and its effects. `now` is the time `at` on the monotonic clock."""
         if isinstance(event, FromHeartbeat) and isinstance(event.message, ViewInstalled):
             yield from self._of_view(event.message, document, at, now)
         elif isinstance(event, FromHeartbeat) and isinstance(event.message, Welcome) and event.message.view:
@@ -182,13 +185,13 @@ class FactCollector:
     def _of_remote(self, news: RemoteNews, document: Document, at: int) -> Iterator[Fact]:
         node = news.node
         if node in bundle_nodes(document):
-            return  # what happens to its container or its host is told
+            return  # The failure of its container or host is recorded instead.
         if news.what == "came":
             yield Came(at, node)
         if news.why == FENCED and node in fenceable_nodes(document):
-            return  # the record of its fencing tells it
+            return  # The fencing record reports this loss.
         if news.what == "lost":
-            # It was silent for so long, and then sought as long again.
+            # One timeout passed before the link was lost, and another during reconnection.
             heard_at, is_guest = at - 2 * silence_ms(self._deadtime_ms), node not in fenceable_nodes(document)
             yield NodeLost(at, node, heard_at, news.why, _inside(document, node), is_guest)
 
@@ -225,7 +228,7 @@ class FactCollector:
 
 
 def _was_released(document: Document, node: str) -> bool:
-    """Return whether the DC has confirmed a node's shutdown. The next view can overtake that node's goodbye."""
+    """Return whether the DC has confirmed a node's shutdown. The next view can overtake its leave announcement."""
     rows = (row for row in node_states(document) if row.uname == node)
     return any(row.in_ccm and row.expected == "down" and row.join != "pending" for row in rows)
 

@@ -1,6 +1,6 @@
-"""What a node keeps of incidents: `ended`, a line of JSON for each, and `open`, which is written anew at each change.
+"""Stores a node's incidents. Ended incidents are appended to ended.jsonl, and open.json is rewritten on each change.
 
-They are for people who look back, so a crash may lose the last one, and what can't be read is passed over.
+The files are only used for reporting, so a crash may lose the last entry, and unreadable entries are skipped.
 """
 
 from __future__ import annotations
@@ -24,32 +24,32 @@ from ipc.modes import make_directory
 DIRECTORY = "incidents"
 ENDED, OPEN, STARTS = "ended.jsonl", "open.json", "starts.json"
 BYTES_MAX = 4 << 20
-"""Beyond it the oldest quarter goes."""
+"""The size of ended.jsonl above which its oldest quarter is dropped."""
 AGE_MAX_MS = 2 * 366 * 86_400_000
 ONLY_STARTS = 1 << 62
 
 
 class NodeIncidents(msgspec.Struct, omit_defaults=True):
-    """All that one node has to tell. Times are milliseconds since the epoch."""
+    """The incident records of one node. Times are milliseconds since the epoch."""
 
     since: int
-    """From when on it is complete, as far as the node ran; 0: it has none."""
+    """The time from which the records are complete while the node was running, or 0 if there are none."""
     incidents: list[Incident]
     starts: Starts | None = None
-    """Told only to who asks for a time after which there are no incidents: `ONLY_STARTS`."""
+    """The operation timings, included only if the reserved time `ONLY_STARTS` was requested."""
 
     def __post_init__(self) -> None:
         bring_up_to_date(self.incidents)
 
 
 class IncidentFiles:
-    """The files in one directory."""
+    """Reads and writes the incident files in one directory."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
 
     def unfinished(self) -> tuple[UnfinishedIncidents | None, int]:
-        """What the last controller has left, and when it was known to run last."""
+        """Return the state that the previous controller saved, and when it was last known to be running."""
         path = self._directory / OPEN
         try:
             return from_json(path.read_bytes(), UnfinishedIncidents), int(path.stat().st_mtime * 1000)
@@ -57,7 +57,10 @@ class IncidentFiles:
             return None, 0
 
     def keep(self, ended: Sequence[bytes], unfinished: bytes | None) -> None:
-        """Add what is over, and note what is not (None: as before) and that this node runs. Raises OSError."""
+        """Append the ended incidents and save the open ones, or raise `OSError`.
+
+        If `unfinished` is None, only the file's timestamp is updated, to record that this node is running.
+        """
         make_directory(self._directory, 0o750)
         if ended:
             with (self._directory / ENDED).open("ab") as file:
@@ -70,19 +73,19 @@ class IncidentFiles:
             self._replace(OPEN, unfinished)
 
     def starts(self) -> Starts | None:
-        """What was kept of them."""
+        """Return the saved operation timings, or None if they are missing or unreadable."""
         try:
             return from_json((self._directory / STARTS).read_bytes(), Starts)
         except (OSError, msgspec.MsgspecError):
             return None
 
     def keep_starts(self, starts: Starts) -> None:
-        """Raises OSError."""
+        """Save the operation timings, or raise `OSError`."""
         make_directory(self._directory, 0o750)
         self._replace(STARTS, msgspec.json.encode(starts))
 
     def account(self, since: int) -> NodeIncidents:
-        """Those that were not over by a time. Raises OSError."""
+        """Return the incidents that had not ended by `since`, or raise `OSError`."""
         if since == ONLY_STARTS:
             return NodeIncidents(0, [], self.starts())
         lines = self._lines()
@@ -101,7 +104,7 @@ class IncidentFiles:
         return []
 
     def _prune(self) -> None:
-        """A first line with a time says up to when incidents were dropped."""
+        """Drop incidents that exceed the age or size limit. A timestamp on the first line records the cutoff."""
         path, oldest = self._directory / ENDED, int(time.time() * 1000) - AGE_MAX_MS
         with path.open("rb") as file:
             first = next(_read([file.readline() for _ in range(3)]), None)

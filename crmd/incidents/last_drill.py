@@ -1,4 +1,4 @@
-"""What the last nightly drill has answered. Each member keeps it, so that whoever is DC next can compare."""
+"""The result of the last nightly drill. Every member stores it, so that the next DC has a baseline."""
 
 from __future__ import annotations
 
@@ -13,49 +13,49 @@ from ipc.modes import make_directory
 from ipc.whole_files import replace_file
 
 LAST_DRILL = (1 << 62) + 1
-"""Who asks a member for the incidents since this time gets its last drill instead."""
+"""The reserved `since_ms` value with which `ReadIncidents` returns the last drill result instead of incidents."""
 FILE = "drill.json"
 AHEAD_MAX_S = 3600
-"""One that is further in the future was made by a clock that was wrong."""
+"""A result dated further in the future than this came from a wrong clock and is ignored."""
 
 
 class DrillAnswer(Struct, frozen=True, omit_defaults=True):
-    """So much of a row that the next night can tell whether it is worse."""
+    """The summary of one simulated failure, with enough detail for the next drill to detect a regression."""
 
     kind: str
     names: tuple[str, ...]
     level: str
     down: tuple[str, ...] = ()
     remarks: int = 0
-    """How many things speak against it."""
+    """The number of warnings for this failure."""
     away_ms: int = 0
-    """0: it is not known."""
+    """The estimated downtime, or 0 if it is unknown."""
     worse_at: int = 0
-    """The drill that found it worse, for as long as it is no better again; 0: none did."""
+    """The time of the drill that found a regression which still persists, or 0."""
     how: str = ""
     cause: str = ""
-    """The change that made it so."""
+    """The change that caused the regression."""
 
 
 class Drilled(Struct, frozen=True):
-    """One night. Times are seconds since the epoch."""
+    """The result of one nightly drill. Times are seconds since the epoch."""
 
     at: int
     node: str
     version: tuple[int, int]
-    """Of the configuration: admin_epoch and epoch."""
+    """The configuration's admin_epoch and epoch."""
     answers: tuple[DrillAnswer, ...]
     online: tuple[str, ...] = ()
     failures: tuple[str, ...] = ()
-    """What had a fail count: `db on n2`."""
+    """The resources that had a fail count, such as `db on n2`."""
     alert: str = ""
-    """What was told; empty: nothing was worse."""
+    """The text of the alert that was sent, or empty if there was no regression."""
     about: str = ""
-    """The node that this is about."""
+    """The node that the alert concerns."""
 
 
 def drilled_in(data: bytes) -> Drilled | None:
-    """None: that is none, as what an earlier version answers, or a damaged file."""
+    """Decode a drill result. Return None for other data, such as a damaged file or an older release's reply."""
     try:
         return msgspec.json.decode(data, type=Drilled)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
@@ -63,25 +63,25 @@ def drilled_in(data: bytes) -> Drilled | None:
 
 
 def drilled_in_answer(answer: bytes) -> Drilled | None:
-    """The same of what a member has answered."""
+    """Decode the compressed drill result in a member's reply, or return None."""
     with suppress(zlib.error):
         return drilled_in(zlib.decompress(answer))
     return None
 
 
 def newest_drill(known: list[Drilled | None], now: int) -> Drilled | None:
-    """Of those that several members have."""
+    """Return the most recent drill result, ignoring any that are dated too far in the future."""
     return max((each for each in known if each and each.at <= now + AHEAD_MAX_S), key=lambda it: it.at, default=None)
 
 
 def kept_drill(directory: Path) -> Drilled | None:
-    """That of this node."""
+    """Load this node's saved drill result, or return None."""
     with suppress(OSError):
         return drilled_in((directory / FILE).read_bytes())
     return None
 
 
 def keep_drill(directory: Path, drilled: Drilled) -> None:
-    """Raises OSError."""
+    """Save a drill result, or raise `OSError`."""
     make_directory(directory, 0o750)
     replace_file(directory / FILE, msgspec.json.encode(drilled), 0o640)

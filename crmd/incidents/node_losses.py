@@ -29,7 +29,7 @@ class NodeLosses:
         """The node that a drill resets, until it is back. A second loss is not planned."""
 
     def drill_changed(self, mark: DrillMark | None) -> None:
-        """Note the start of a drill, or with None its end."""
+        """Record the start of a drill, or its end if `mark` is None."""
         self._to_be_reset = mark.node if mark is not None and mark.kind == "reset" else ""
         if mark is not None:
             self._drills[mark.node] = Occurrence(Code.DRILL, mark.node, task=mark.kind, user=mark.user)

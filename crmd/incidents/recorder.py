@@ -19,13 +19,13 @@ from crmd.messages import ClusterState
 from pengine.wire import Look, Seen, Trace
 
 PAUSE_MS = 250
-"""The delay between a change and the next `Look`. It lets the decision about the change go first."""
+"""The delay between a change and the next `Look`, which lets the resulting scheduler run go first."""
 SMALL = 100
 """In a cluster with more services than this, causes are traced only while it is idle."""
 
 
 class IncidentRecorder:
-    """Collects facts until the next `Look` is answered, and passes them to the chronicle."""
+    """Collects observations until the scheduler process reports the service states, then updates the incidents."""
 
     def __init__(self, node: str, deadtime_ms: int) -> None:
         self._node = node
@@ -41,7 +41,7 @@ class IncidentRecorder:
         """The last answer to a `Look`."""
 
     def saw(self, event: Event, effects: Sequence[Effect], document: Document, at: int, now: int) -> bool:
-        """Take an event and its effects; returns whether a `Look` is due. `now` is `at` on the controller's clock."""
+        """Record an event and its effects, and return whether a `Look` is due. `now` is `at` on the monotonic clock."""
         before, self._document = len(self._facts), document
         self._facts += self._collector.facts(event, effects, document, at, now)
         is_due = len(self._facts) > before
@@ -57,7 +57,7 @@ class IncidentRecorder:
         return is_due
 
     def look(self, at: int) -> Look | None:
-        """Return the request to send, or None without a DC, when the CIB may be outdated."""
+        """Return the query for the service states. Return None if there is no DC, because the CIB may be outdated."""
         self._has_open = True
         if self.state is None or not self.state.dc or self._document is None:
             return None
@@ -68,7 +68,7 @@ class IncidentRecorder:
         return Look(at // 1000)
 
     def looked(self, chronicle: Chronicle, seen: Seen | None) -> list[Incident] | None:
-        """Take the answer to `look`. Returns the incidents that have ended, or None if the answer is unusable."""
+        """Apply the reported service states. Return the incidents that ended, or None if the report is unusable."""
         assert self._asked is not None
         state, at, changed_at, count = self._asked
         if seen is None or seen.trouble:

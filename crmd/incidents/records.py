@@ -1,4 +1,4 @@
-"""An incident as it is kept and told. Times are milliseconds since the epoch, by the clock of the node that saw it."""
+"""The stored form of incidents. Times are milliseconds since the epoch on the observing node's clock."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _MARGIN_MS = 1000
 
 
 class Step(Struct, omit_defaults=True):
-    """One thing that happened, or was attempted."""
+    """One entry in an incident's timeline."""
 
     at: int
     text: str
@@ -26,60 +26,60 @@ class Step(Struct, omit_defaults=True):
 
 
 class Outage(Struct, omit_defaults=True):
-    """One time that a service was away. Nobody looks all the time, so it has bounds and no length."""
+    """One period of downtime of a service. Monitoring is periodic, so only bounds on its duration are known."""
 
     service: str
     well_at: int
-    """The last good look."""
+    """The last time at which the service was known to be available."""
     down_at: int = 0
-    """The first bad one; 0: there was none, as where its node was lost and may have served on."""
+    """When the service was first known to be down, or 0 if never, as on a lost node that may still be running it."""
     rising_at: int = 0
-    """When the operation began that brought it back."""
+    """The start time of the operation that restored the service."""
     back_at: int = 0
-    """The first good look after it; 0: it is still away."""
+    """When the service was known to be available again, or 0 while it is still down."""
     nodes: tuple[str, ...] = ()
-    """Where it came back; none: it was stopped on request instead."""
+    """The nodes on which the service recovered. Empty if it was stopped on request instead."""
     lost_with: str = ""
-    """The node whose loss began it."""
+    """The node whose loss caused the outage, if any."""
     stop: StopReason | None = None
     """Why the scheduler stopped the service, if the service did not fail itself."""
 
     def bounds(self, since: int, until: int) -> tuple[int, int]:
-        """For how long it was away within a time frame, at least and at most."""
+        """Return the minimum and maximum downtime between `since` and `until`."""
         least = min(self.rising_at or until, until) - max(self.down_at, since) if self.down_at else 0
         return max(0, least), max(0, min(self.back_at or until, until) - max(self.well_at, since))
 
 
 class Incident(Struct, omit_defaults=True):
-    """What belongs together. The first step is the cause."""
+    """A cause with the events and outages that followed from it. The first step is the cause."""
 
     seen_by: list[str]
     steps: list[Step]
     outages: list[Outage] = []
     services: list[str] = []
     nodes: list[str] = []
-    """What it is about."""
+    """The nodes that were lost or fenced in the incident."""
     ended: int = 0
-    """0: it is not over."""
+    """The end time, or 0 while the incident is open."""
     is_planned: bool = False
-    """Somebody wanted it, and nothing failed."""
+    """Whether the incident resulted from a planned change and nothing failed."""
     is_whole: bool = True
-    """Who saw it was there all the time, and had quorum."""
+    """Whether the observing node was running and had quorum throughout the incident."""
     is_resting: bool = False
-    """The cluster has done all that it can; what is still away needs somebody."""
+    """Whether automatic recovery has finished, so that any remaining outage needs an administrator."""
     left: list[str] = []
-    """What was left to do at its end."""
+    """The manual steps that remained when the incident ended."""
     key: str = ""
     """Identifies its first result or fencing operation. It is the same on all nodes, whatever their clocks say."""
 
     @property
     def began(self) -> int:
-        """When it was noticed."""
+        """The time at which the incident was detected."""
         return self.steps[0].at
 
     @property
     def cause(self) -> str:
-        """What it began with."""
+        """The text of the first step, which describes the cause."""
         return self.steps[0].text
 
     @property
@@ -89,7 +89,7 @@ class Incident(Struct, omit_defaults=True):
 
 
 def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
-    """Return each incident once, oldest first, as the node tells it that knows best."""
+    """Merge the records of several nodes, keeping the most reliable record of each incident. Sort oldest first."""
 
     def doubt(one: Incident) -> tuple[int, ...]:
         widths = [most - least for least, most in (each.bounds(0, now) for each in one.outages)]
@@ -116,14 +116,17 @@ def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
 
 
 def _widened(outage: Outage, other: Incident) -> Outage:
-    """Who was not there all the time may have missed that it went again, until a start that another one has seen."""
+    """Extend a partially observed outage to the length that another node recorded for the same service.
+
+    The first observer may have missed that the service went down again.
+    """
     started = (each for each in other.outages if each.service == outage.service and each.rising_at < each.back_at)
     most = max((each.back_at - each.well_at for each in started if each.lost_with), default=0)
     return replace(outage, back_at=max(outage.back_at, outage.well_at + most)) if outage.back_at else outage
 
 
 def _proven(one: Incident) -> set[str]:
-    """The services that were away whatever others say: it was seen by who had quorum, or their node was fenced."""
+    """Return the services that were certainly down, because a quorate node observed it or their node was fenced."""
     return {each.service for each in one.outages if each.down_at and each.back_at and (one.is_whole or each.lost_with)}
 
 
@@ -131,7 +134,7 @@ def _is_same(one: Incident, other: Incident, now: int) -> bool:
     if one.seen_by[0] == other.seen_by[0]:
         return False
     if not _proven(other) <= {each.service for each in one.outages}:
-        return False  # the first one was not there for it, or tells of something else at the same time
+        return False  # The first observer missed that outage, or recorded an unrelated event at the same time.
     if one.key and one.key == other.key:
         return True
     if any(not _tells_of(one, each, now) for each in other.outages if each.service in _proven(other)):
@@ -143,7 +146,7 @@ def _is_same(one: Incident, other: Incident, now: int) -> bool:
 
 
 def _tells_of(one: Incident, outage: Outage, now: int) -> bool:
-    """Whether it has that service away at a time when it certainly was."""
+    """Return whether the incident has an outage of the same service that overlaps the confirmed part of `outage`."""
     return any(
         each.service == outage.service
         and max(each.well_at, outage.down_at) <= min(each.back_at or now, outage.back_at) + _MARGIN_MS

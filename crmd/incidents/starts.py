@@ -1,6 +1,6 @@
-"""Where each primitive has come up, when last, and how long that took.
+"""Records when each resource last started, stopped or was promoted on each node, and how long that took.
 
-The status forgets it with the next stop, and with a node's membership.
+The CIB's status section loses this information at the next stop or when the node leaves.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from pengine.causes.occurrence import Result
 
 TASKS = ("start", "promote", "stop")
 KEPT_MAX = 100_000
-"""Beyond it the oldest tenth goes."""
+"""The number of entries above which the oldest tenth is dropped."""
 
 
 class Timed(Struct, frozen=True, array_like=True):
-    """The last operation of its kind that succeeded. `at`: seconds since the epoch."""
+    """The time and duration of a resource's last successful operation of one kind. `at` is in Unix seconds."""
 
     resource: str
     node: str
@@ -29,13 +29,13 @@ class Timed(Struct, frozen=True, array_like=True):
 
 
 class Starts(Struct):
-    """What one node has seen since a time, in seconds since the epoch."""
+    """The operation timings that one node has observed since the Unix time `since`."""
 
     since: int = 0
     operations: list[Timed] = []
 
     def take(self, results: Iterable[Result]) -> bool:
-        """Returns whether any of them counts."""
+        """Record the successful starts, promotions and stops among the results, and return whether there were any."""
         new = [
             Timed(base_name(entry.resource), entry.node, entry.operation, at_ms // 1000, entry.exec_ms)
             for at_ms, entry in ((each.at_ms, each.entry) for each in results)
@@ -50,5 +50,5 @@ class Starts(Struct):
 
 
 def newest(operations: Iterable[Timed]) -> dict[tuple[str, str, str], Timed]:
-    """By resource, node and task."""
+    """Return the newest timing for each combination of resource, node and task."""
     return {(each.resource, each.node, each.task): each for each in sorted(operations, key=lambda each: each.at)}

@@ -1,4 +1,4 @@
-"""Has the policy engine's process look at the services after each change, keeps incidents, and tells alerts."""
+"""Queries the scheduler process for service states after each change, stores incidents and sends service alerts."""
 
 from __future__ import annotations
 
@@ -24,15 +24,15 @@ from pengine.wire import Look, Seen, Trace
 
 PAUSE_S = PAUSE_MS / 1000
 RESTS = 10
-"""In a large cluster so many times as long as the last look took."""
+"""While changes keep arriving, the pause between queries is this multiple of the last query's duration."""
 ALIVE_S = 60.0
-"""How often it is noted that this node runs: after a crash of all nodes that is the last good look."""
+"""The interval for recording that this node is running. It bounds the start of an outage if all nodes crash."""
 
 Ask = Callable[[Look | Trace], Awaitable[Seen | None]]
 
 
 class IncidentTracker:
-    """The shell around `IncidentRecorder`."""
+    """The I/O shell that drives `IncidentRecorder` in the daemon."""
 
     def __init__(
         self,
@@ -43,7 +43,10 @@ class IncidentTracker:
         tell: Callable[[list[AlertEvent]], None],
         note: Callable[[Note], None],
     ) -> None:
-        """`look` asks about the document as it is at the call; None: the worker can't answer now."""
+        """Create the tracker.
+
+        `look` queries the scheduler about the current CIB and returns None if it is unavailable.
+        """
         self._node = node
         self._files = files
         self._look = look
@@ -61,12 +64,12 @@ class IncidentTracker:
         return self._recorder.seen
 
     def saw(self, event: Event, effects: Sequence[Effect], document: Document, now: int) -> None:
-        """The controller dealt with an event, at this time of its clock."""
+        """Record an event that the controller handled at monotonic time `now`."""
         if self._recorder.saw(event, effects, document, _wall_ms(), now):
             self._changed.set()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Load the saved state, then update and store incidents after each change, until cancelled."""
         kept, alive_at = await asyncio.to_thread(self._files.unfinished)
         chronicle = Chronicle(self._node, kept or UnfinishedIncidents(_wall_ms()), alive_at)
         if (starts := await asyncio.to_thread(self._files.starts)) is not None:
@@ -120,18 +123,21 @@ class IncidentTracker:
 
     def _keep_starts(self, results: Sequence[Result]) -> None:
         if self._starts.take(results):
-            with suppress(OSError):  # `_keep` tells of the disk
+            with suppress(OSError):  # `_keep` logs disk errors.
                 self._files.keep_starts(self._starts)
 
     def _tell_changes(self, services: Sequence[Service], state: str, *, is_dc: bool) -> None:
-        """Every node follows, so that a new DC knows what was told."""
+        """Send alerts for changed service states if this node is DC. All nodes track them, to be ready to take over."""
         before, self._told = self._told, {each.name: (each.state, each.is_served) for each in services}
         if before is not None and is_dc:
             changed = [each for each in services if before.get(each.name, ("runs", True)) != self._told[each.name]]
             self._tell([service_event(each, state) for each in changed])
 
     async def _keep(self, ended: list[bytes], chronicle: Chronicle | None) -> None:
-        """`chronicle` None: it has seen nothing, and what the last one left holds on."""
+        """Save the ended and open incidents.
+
+        `chronicle` is None before the first report, and the files are then kept.
+        """
         if chronicle is None:
             return
         unfinished = msgspec.json.encode(chronicle.unfinished)

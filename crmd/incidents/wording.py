@@ -1,4 +1,7 @@
-"""Renders the steps of incidents as text. No logic depends on these sentences."""
+"""Renders the headlines and steps of incidents as text.
+
+Released tools match the prefixes "NODE lost" and "NODE fenced". No other logic depends on these sentences.
+"""
 
 from __future__ import annotations
 
