@@ -72,14 +72,14 @@ class Leaving:
         """Begin shutting this node down."""
         if not self.reason:
             self._asked_at = now
-        self.reason = reason or "asked to stop"
-        self._outbox.note("notice", "stop.asked", f"this node is to stop: {self.reason}")
+        self.reason = reason or "shutdown requested"
+        self._outbox.note("notice", "stop.asked", f"this node is shutting down: {self.reason}")
         self._wait(now)
         if self._member.serving:
             self._wish(now)
         if self._membership.view is None or self._me not in self._cib.node_names():
             # No DC can receive the request, or the scheduler does not know this node, so do not wait.
-            self._node.local_stop.begin(f"this node is to stop: {self.reason}")
+            self._node.local_stop.begin(f"this node is shutting down: {self.reason}")
 
     def _wish(self, now: Milliseconds) -> None:
         self._local_replica.write(NodeWrite(), tuple(self._cib.ask_to_leave(self._me)), now)
@@ -104,15 +104,15 @@ class Leaving:
         # A lone node need not wait: no other node can take its resources or fence it after a failed stop.
         alone = self._membership.names == (self._me,)
         if over or (alone and self._node.active.stop_failed()):
-            late = "the cluster did not move them away within shutdown-escalation"
-            reason = f"{late if over else 'a stop failed, and no other node is there'}: {self.reason}"
+            late = "shutdown-escalation expired before the cluster had moved all resources"
+            reason = f"{late if over else 'a stop failed and no other node is online'}: {self.reason}"
             self._node.local_stop.begin(reason, self._may_stay())
             self._wait(now)
         elif self._member.serving:
             self._wish(now)
             self._wait(now)
         else:
-            self._node.local_stop.begin(f"nobody moves them away: {self.reason}")
+            self._node.local_stop.begin(f"there is no DC to move the resources: {self.reason}")
 
     def _may_stay(self) -> frozenset[str] | None:
         """Return the resources that may be left running, or None unless all members honour the left-running mark."""
@@ -132,10 +132,10 @@ class Leaving:
     def _waits(self) -> str:
         names = ", ".join(name for name, _ in self._node.active.services()) or "nothing"
         bound = self._cib.options().shutdown_escalation_ms
-        following = f"; after {bound // 1000} s this node stops what is left itself" if bound else ""
+        following = f"; after {bound // 1000} s this node will stop the remaining resources itself" if bound else ""
         failed = ", ".join(self._node.active.stop_failed())
-        reason = f", as the stop of {failed} failed: 'crm resource cleanup' has it tried again" if failed else ""
-        return f"{names} still runs here{reason}{following}"
+        reason = f" because the stop of {failed} failed (run 'crm resource cleanup' to retry it)" if failed else ""
+        return f"{names} still running on this node{reason}{following}"
 
     # Leaving
 
@@ -164,7 +164,10 @@ class Leaving:
             return
         if self._leaves:
             names = ", ".join(left.id for left in self._leaves)
-            text = f"{names} cannot be left running: another node runs a release that would start it elsewhere"
+            text = (
+                f"stopping {names} instead of leaving it running: another node runs an older release that "
+                "would start it a second time"
+            )
             self._outbox.note("warning", "leave.stops_all", text)
         self._go(by, ())
 
@@ -175,7 +178,7 @@ class Leaving:
             return
         self._let_go_by = None
         if refusal:
-            text = f"what it leaves running could not be written down: {refusal}"
+            text = f"cannot record in the CIB which resources this node leaves running: {refusal}"
             self._outbox.note("error", "leave.unmarked", text)
             self._answer(by, OrderDone(key, "failed", text))
         elif self._node.active.services() != tuple((left.id, left.promoted) for left in self._leaves):
@@ -186,7 +189,7 @@ class Leaving:
     def _go(self, by: LetGo, leave: tuple[str, ...]) -> None:
         self.left_running = leave
         if leave:
-            text = f"not managed, or not to be stopped, and so left running: {', '.join(leave)}"
+            text = f"these resources are unmanaged or could not be stopped, and are left running: {', '.join(leave)}"
             self._outbox.note("notice", "leave.running", text, resources=len(leave))
             self._warn_without_quorum()
         self._answer(by, OrderDone(by.key, "done"))
@@ -224,4 +227,4 @@ class Leaving:
             self._outbox.put(ToHeartbeat(Reset(reason)))
             return
         self.reason = reason
-        self._outbox.note("critical", "node.fenced_alive", f"{reason}: it stops everything and leaves the cluster")
+        self._outbox.note("critical", "node.fenced_alive", f"{reason}: stopping all resources and leaving the cluster")

@@ -387,7 +387,7 @@ class Chronicle:
         troubled = [name for name in troubled if self._services[name].state == "troubled"]
         return [
             *(f"start {node} again" for node in incident.nodes if node in self._losses.absent),
-            *(f"'crm resource cleanup {name}'" for name in troubled[:STEPS_MAX]),
+            *(f"run 'crm resource cleanup {name}'" for name in troubled[:STEPS_MAX]),
         ]
 
     # outages

@@ -201,7 +201,7 @@ class FactCollector:
         for node in message.lost:
             if _was_released(document, node):
                 continue
-            why = unheard(node, message.deaf) or ("it began anew" if node in self._members else "")
+            why = unheard(node, message.deaf) or ("it restarted" if node in self._members else "")
             yield NodeLost(at, node, heard_at, why, _inside(document, node))
         for node in sorted(self._members - (before - set(message.lost) if before is not None else self._members)):
             yield Came(at, node)

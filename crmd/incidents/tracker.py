@@ -101,7 +101,12 @@ class IncidentTracker:
                 self._changed.set()
             else:
                 self._counted.tell(
-                    "look", Note("warning", "incidents.unseen", f"services are not followed: {seen.trouble}")
+                    "look",
+                    Note(
+                        "warning",
+                        "incidents.unseen",
+                        f"cannot determine the service states, so incidents are not being recorded: {seen.trouble}",
+                    ),
                 )
             return False
         self._tell_changes(seen.services, seen.state, is_dc=state.dc == self._node)
@@ -146,7 +151,7 @@ class IncidentTracker:
             self._written = unfinished
         except OSError as error:
             self._written = b""
-            self._counted.tell("disk", Note("info", "incidents.lost", f"incidents can't be kept: {error}"))
+            self._counted.tell("disk", Note("info", "incidents.lost", f"cannot save the incident records: {error}"))
 
 
 def _wall_ms() -> int:

@@ -15,7 +15,7 @@ _TEMPLATES: dict[str, str] = {
     Code.FENCING_REQUESTED: "fencing of {0.node} requested by {0.user}",
     Code.CONFIRMED_OFF: "{0.node} confirmed to be off by {0.user}",
     Code.QUORUM_LOST: "quorum lost",
-    Code.SOFTWARE_STOPPED: "the cluster software did not run on {0.node}",
+    Code.SOFTWARE_STOPPED: "the cluster software was not running on {0.node}",
     Code.SHUTDOWN: "{0.node} was shut down",
     Code.NODE_JOINED: "{0.node} joined",
     Code.FAILURES_CLEARED: "the fail count of {0.resource} on {0.node} was cleared",
@@ -44,9 +44,9 @@ def describe(event: Occurrence) -> str:
         case Code.MULTIPLY_ACTIVE:
             return f"{event.resource} found running on {node}{detail} as well as on {objects or 'another node'}"
         case Code.NODE_LOST:
-            return f"{node} lost{' (no answer on any link)' if event.value == SILENT else detail}"
+            return f"{node} lost{' (no heartbeat on any link)' if event.value == SILENT else detail}"
         case Code.FENCED:
-            return f"{_optional('{} ', node)}fenced{_optional(' for {}', event.user)}"
+            return f"{_optional('{} ', node)}fenced{_optional(' at the request of {}', event.user)}"
         case Code.FENCING_FAILED:
             return f"attempt to fence {node} {event.value} ({event.detail or 'no reason was given'})"
         case Code.ATTRIBUTE:
