@@ -1,7 +1,7 @@
-"""This node as a member of its cluster, whoever is DC: its view, its replica, its executor, its fencer and its tools.
+"""The part of the controller that runs on every member: membership, CIB replica, executor, fencer and clients.
 
-It owns the parts that last as long as the controller, and keeps the order in which they hear of a change. Of a DC on
-this node it knows no more than of one elsewhere.
+It owns the components that live as long as the controller, and defines the order in which they learn of a change. It
+treats a local DC exactly like a remote one.
 """
 
 from __future__ import annotations
@@ -105,14 +105,14 @@ from stonith.fencer import Fencer
 
 
 class PeerChanged(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the election has heard of a member's controller, now the DC has to."""
+    """Effect: notify the DC of a change in a member's controller, after the election has processed it."""
 
     node: str
     state: PeerState
 
 
 PartEffect = ElectionEffect | NodeEffect | CibEffect | FencingOver | LetGo | ToolWrite | Happened | PeerChanged
-"""What one part says to another."""
+"""The effects that one component of the controller sends to another."""
 
 ToMember = (
     Vote | FetchCib | JoinAck | DcStatus | PrivateChanged | Order | CancelOrder | ForgetOrder | LeaveOrder | FilesOrder
@@ -121,7 +121,7 @@ ToMember = (
 
 
 class LocalMember:
-    """Its parts are the controller's and the DC's to call, too."""
+    """Owns the member components and routes events to them. The controller and the DC also call them directly."""
 
     def __init__(
         self,
@@ -133,7 +133,11 @@ class LocalMember:
         all_know: Callable[[str], bool],
         is_recorded: Callable[[], bool],
     ) -> None:
-        """Only the DC can say whether all members have an ability, and whether the CIB has what they told."""
+        """Create the member components.
+
+        The callbacks return the DC's knowledge: whether all members support a capability, and whether their state is
+        recorded.
+        """
         me = self._me = settings.node
         self._outbox = outbox
         self._all_know = all_know
@@ -163,11 +167,11 @@ class LocalMember:
 
     @property
     def is_leaving(self) -> bool:
-        """Whether this node is to stop."""
+        """Whether this node is shutting down."""
         return bool(self.leaving.reason)
 
     def go_on(self, now: Milliseconds) -> None:
-        """Do what has waited for something that may have come about."""
+        """Report the fencer's status and resume any deferred client requests that can now proceed."""
         self.follower.tell_of_fencing(self.local_fencer.known(self.membership.lives))
         self.fencing_checks.give_way(self.follower.fencing.resets)
         self._device_queries.give_way(self.follower.fencing.resets)
@@ -177,14 +181,14 @@ class LocalMember:
     # views
 
     def welcomed(self, message: Welcome, state: State, now: Milliseconds) -> None:
-        """A messaging layer is there, perhaps a new one, and says where things stand."""
+        """Initialise the settings and membership from the cluster stack's `Welcome` message."""
         self.follower.takes_files = message.takes_files
         self.cib.voters = message.nodes
         self.cib.take_settings(message.settings)
         self.membership.welcomed(message)
         self.local_fencer.configure(now)
         if message.view is not None:
-            # A controller that was killed may have waited until those that were lost have stopped what they run.
+            # Include the lost nodes, because the previous controller may have died during their stop-grace.
             view = ViewInstalled(message.view, message.quorum, message.down, message.lost, message.lost_at)
             self.election.comes_late = True
             self.installed(view, now)
@@ -192,7 +196,7 @@ class LocalMember:
             self.lost("this node has not joined a view yet", now)
 
     def installed(self, message: ViewInstalled, now: Milliseconds) -> None:
-        """A new view: nodes came, left or were lost. What goes on here is the cluster's matter again."""
+        """Handle a new membership view: cancel any local stop of resources and start an election."""
         view = message.view
         self.membership.installed(message, now, fencing=self.cib.options().stonith_enabled, voters=self.cib.voters)
         self.node.generation = self.membership.lives[self._me]
@@ -201,7 +205,7 @@ class LocalMember:
         self._outbox.note("notice", "view", in_words(message), view=view.number, quorate=message.quorum.quorate)
         self.node.local_stop.cancel()
         self._outbox.cancel(LOCAL_STOP_TIMER)
-        # Where many begin together, all would ask all: there the DC does, and the others ask the DC.
+        # In a large cluster, only the DC collects the fencing history, and the other members get it from the DC.
         asks = len(view.members) <= ALL_TO_ALL_MAX or self.election.comes_late
         self.local_fencer.members(view.names, self.membership.lives, now, asks=asks)
         self._tell_own_resets(now)
@@ -209,10 +213,11 @@ class LocalMember:
         self._reset_if_cut_off(message)
 
     def _reset_if_cut_off(self, message: ViewInstalled) -> None:
-        """`no-quorum-policy=fence`: each member does it to itself, since a part that is cut off may reach no device.
+        """Reset this node if it has lost quorum and `no-quorum-policy=fence`.
 
-        Not a node that never had quorum, which would be reset at each boot; nor where the others said goodbye, and so
-        take over nothing; nor one of two, which may be without quorum only until an arbiter has answered.
+        Each member resets itself, because an isolated partition may not reach a fence device. There are three
+        exceptions. A node that never had quorum would reset at every boot. Peers that left cleanly take over no
+        resources. A node of a two-node cluster may only be waiting for the arbiter's vote.
         """
         options, quorum = self.cib.options(), message.quorum
         wanted = options.no_quorum_policy == "fence" and options.stonith_enabled and not options.maintenance_mode
@@ -220,20 +225,24 @@ class LocalMember:
             self._outbox.put(ToHeartbeat(Reset("this node has lost quorum, and no-quorum-policy is fence")))
 
     def lost(self, reason: str, now: Milliseconds) -> None:
-        """This node is in no view any more; what runs here goes on for a while, as far as that is safe."""
+        """Handle the loss of membership, stopping the local resources now or after a delay if the policy
+        requires it.
+        """
         options = self.cib.options()
         self._out(reason, now)
         if options.no_quorum_policy in ("ignore", "freeze") or options.maintenance_mode:
             return
-        # Without fencing the others recover after deadtime, so it must stop at once. With fencing they wait until this
-        # node is down, so that a view that comes back soon saves a restart of everything.
+        # Without fencing, the other nodes recover after deadtime, so resources must stop at once. With fencing, they
+        # wait until this node is down, so a quick rejoin can avoid restarting everything.
         if options.stonith_enabled and (grace_ms := self.membership.settings.deadtime_ms):
             self._outbox.timer(LOCAL_STOP_TIMER, now + grace_ms)
         else:
             self.node.local_stop.begin(reason)
 
     def messaging_died(self, now: Milliseconds) -> None:
-        """Nobody speaks for this node any more: everything here has to stop."""
+        """Stop all local resources because the heartbeat daemon died and the other nodes will consider this
+        node lost.
+        """
         self.files.messaging_died()
         self.leaving.forget()
         reason = "the messaging layer died"
@@ -250,13 +259,13 @@ class LocalMember:
         self._outbox.put(Happened(FsaInput.VIEW_LOST))
 
     def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
-        """The same view has quorum now, or has lost it."""
+        """Handle the gain or loss of quorum within the current view."""
         self.membership.quorum_changed(quorum, now)
         self._tell_own_resets(now)
         self.follower.quorum_changed(quorate=quorum.quorate)
 
     def own_resets(self, nodes: tuple[SelfReset, ...], now: Milliseconds) -> None:
-        """These nodes reset themselves when they are cut off."""
+        """Record which nodes reset themselves with a watchdog when they are isolated."""
         self.membership.own_resets = nodes
         self._tell_own_resets(now)
 
@@ -268,17 +277,18 @@ class LocalMember:
         )
 
     def peer(self, node: str, state: PeerState, own: State, now: Milliseconds) -> None:
-        """A member's controller came, went away for a moment, or is gone."""
+        """Handle a change in the state of another member's controller process."""
         self.membership.peers[node] = state
         if self.membership.view is not None and own is not State.STOPPING and node != self._me:
             self.election.peer(node, state == "up", now)
-            # That may end the election, which comes first: a round begun now would be taken for the one that was won.
+            # That may end the election, whose result must be handled first. Otherwise a new round could be mistaken for
+            # the one that was won.
             self._outbox.put(PeerChanged(node, state))
         if state != "up":
             self.clients.controller_away(node)
 
     def dc_gone(self, peer: PeerChanged, now: Milliseconds) -> bool:
-        """Without its controller a DC is none: begin a round if it is that, and say so."""
+        """Start a new election if the DC's controller has stopped, and return whether it has."""
         if peer.state == "up" or peer.node != self.follower.term.dc:
             return False
         reason = f"the controller of the DC {peer.node} is {peer.state}"
@@ -287,22 +297,22 @@ class LocalMember:
         return True
 
     def paused(self, duration_ms: int, state: State, now: Milliseconds) -> None:
-        """Whatever it decided before may be out of date: a new round, before anything that came meanwhile."""
+        """Start a new election after this process stalled, before acting on any state that may now be outdated."""
         self._outbox.note("warning", "paused", f"this controller did not run for {duration_ms} ms")
-        # Nor does it claim to be DC: the others may have one by now.
+        # Do not vote as acting DC, because the others may have elected a new one.
         if self.membership.view is not None and state is not State.STOPPING:
             self.election.standing = Candidacy(is_dc=False, served=0)
             self.election.next_round("paused", now)
 
     def was_recorded(self) -> None:
-        """The CIB has the state of all members of this view."""
+        """Remember that the CIB now has the state of all members of this view."""
         assert self.membership.view is not None
         self.follower.recorded = self.membership.view.members
 
     # the executor
 
     def executor_gone(self, state: State, now: Milliseconds) -> None:
-        """lrmd ended."""
+        """Notify the components that lrmd has exited."""
         self.node.executor_gone(leaving=state is State.STOPPING)
         self.local_fencer.executor_lost(now)
         self.fencing_checks.executor_gone()
@@ -310,17 +320,17 @@ class LocalMember:
         self.clients.executor_gone()
 
     def ran(self, answer: Ran, now: Milliseconds) -> None:
-        """An agent outside any history has ended: it concerns the part that had it run."""
+        """Pass the result of a one-off agent call to the component that requested it."""
         if not any(part.ran(answer, now) for part in (self.local_fencer, self.fencing_checks, self._device_queries)):
             self.clients.ran(answer)
 
-    # remote machines
+    # remote nodes
 
     def _serves_for_remotes(self) -> bool:
         return self.follower.serving and self.follower.dc_knows_remotes
 
     def over_link(self, event: FromLink | LinkEnded, now: Milliseconds) -> None:
-        """A remote machine said something, or a link to one ended."""
+        """Pass a remote node's message or disconnection to the probe or connection that owns the link."""
         if not self.pings.heard(event, now):
             self.connections.heard(event, now)
 
@@ -334,7 +344,7 @@ class LocalMember:
         return self._replica.write_conditions(role)
 
     def asked(self, event: ClientAsked, now: Milliseconds) -> None:
-        """A tool on this node wants something."""
+        """Dispatch a local client's request to the responsible component."""
         match event.request:
             case FenceHistory() as wanted:
                 self._outbox.put(ToClient(event.client, self.local_fencer.history(wanted, event.user, now)))
@@ -349,7 +359,7 @@ class LocalMember:
                 self.clients.asked(event, now)
 
     def forwarded(self, sender: str, message: Forward | ForwardAnswer, now: Milliseconds) -> bool:
-        """Take what a tool elsewhere asks of this very node, or the answer for one here; False: it is the DC's."""
+        """Handle a forwarded request for this node or a reply for a local client. Return False if it is for the DC."""
         match message:
             case Forward(number, QueryNode() as request, user):
                 self._outbox.say(sender, self.clients.read(number, request, user))
@@ -367,7 +377,7 @@ class LocalMember:
     # other members
 
     def heard(self, sender: str, message: ToMember, now: Milliseconds) -> None:
-        """Take what any member gets, from the DC or from another."""
+        """Dispatch a message from the DC or another member to the responsible component."""
         match message:
             case Vote():
                 self.election.received(sender, message, now)
@@ -413,7 +423,7 @@ class LocalMember:
     # time
 
     def expired(self, timer: Timer, state: State, now: Milliseconds, *, is_dc: bool) -> None:
-        """A timer of one of its parts fired."""
+        """Dispatch an expired timer to the component that set it."""
         match timer.whose:
             case Whose.ELECTION:
                 self.election.expired(now)

@@ -1,7 +1,6 @@
-"""The replica of the CIB within the controller: its effects carried out, its changes told apart.
+"""Connects the CIB replica to the controller, and separates the DC's own changes from external ones.
 
-A change is the DC's own when the write that made it was this DC's: what it means is known. All others are read, and
-may make the last computation out of date.
+The DC already knows the meaning of its own writes. Any other change is analysed and may abort the transition.
 """
 
 from __future__ import annotations
@@ -46,22 +45,22 @@ from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
 
-# whose a write is
+# Origins of writes
 
 
 class DcWrite(msgspec.Struct, frozen=True, tag=True):
-    """The DC's own, made in this term."""
+    """Identifies a write that the local DC made in `term`."""
 
     term: Term
     purpose: Purpose
 
 
 class NodeWrite(msgspec.Struct, frozen=True, tag=True):
-    """This node's own, whoever is DC; nobody waits for it."""
+    """Identifies a write that the local node makes about itself, and whose result is ignored."""
 
 
 class MarkWrite(msgspec.Struct, frozen=True, tag=True):
-    """What this node leaves running, written before it goes; `key` is that of the order that lets it go."""
+    """Identifies the write of this node's left-running mark. `key` belongs to the DC's shutdown action."""
 
     key: str
 
@@ -69,41 +68,41 @@ class MarkWrite(msgspec.Struct, frozen=True, tag=True):
 Writer = DcWrite | ToolWrite | NodeWrite | MarkWrite
 
 
-# effects: what the other parts hear
+# Effects for the other components
 
 
 class WriteEnded(msgspec.Struct, frozen=True, tag=True):
-    """Effect: a write was carried out or refused."""
+    """Effect: a CIB write was applied or rejected."""
 
     writer: Writer
     outcome: Outcome
 
 
 class OthersChanged(msgspec.Struct, frozen=True, tag=True):
-    """Effect: somebody else changed the document."""
+    """Effect: the CIB changed other than by the DC's own status updates."""
 
     patch: Patch
 
 
 class ConfigurationHere(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the configuration is, or may be, another one."""
+    """Effect: the configuration may have changed."""
 
 
 class ReplicaInStep(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this member's document is the DC's."""
+    """Effect: this member's CIB is now in sync with the DC's."""
 
     view: int
     round: int
 
 
 class CibAdopted(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the chosen document is this node's now; or not, when it cannot be read."""
+    """Effect: the local replica adopted the chosen CIB or, if `ok` is false, could not parse it."""
 
     ok: bool
 
 
 class NodesCommitted(msgspec.Struct, frozen=True, tag=True):
-    """Effect: at the DC: these nodes have a vote, by a configuration that no crash can undo."""
+    """Effect on the DC: a configuration with these voters is now durable."""
 
     nodes: tuple[str, ...]
 
@@ -112,7 +111,7 @@ CibEffect = WriteEnded | OthersChanged | ConfigurationHere | ReplicaInStep | Cib
 
 
 class LocalReplica:
-    """Owns the replica and the book of open writes."""
+    """Drives the local CIB replica and tracks the origin of each pending write."""
 
     def __init__(self, outbox: Outbox[CibEffect], replica: Replica, cib: CibView) -> None:
         self._outbox = outbox
@@ -124,17 +123,17 @@ class LocalReplica:
 
     @property
     def document(self) -> Document:
-        """The document now."""
+        """The current CIB."""
         return self._replica.document
 
     @property
     def point(self) -> HistoryPoint:
-        """Where its history stands."""
+        """The replica's position in the CIB's history."""
         return self._replica.point
 
     @property
     def disk_failure(self) -> str:
-        """Why it could not be written to disk last; empty: it could."""
+        """The error from the last attempt to write the CIB to disk, or empty if it succeeded."""
         return self._replica.disk_failure
 
     def write(
@@ -147,58 +146,58 @@ class LocalReplica:
         client: str = "crmd",
         force: bool = False,
     ) -> None:
-        """Carry requests out; WriteEnded tells how it ended. Nothing to write is done at once."""
+        """Submit a CIB write, whose result is reported by `WriteEnded`. An empty write succeeds immediately."""
         if not requests:
             self._outbox.put(WriteEnded(writer, Outcome(self._replica.document.version)))
             return
         self._last += 1
         self._writes[self._last] = writer
-        # Of a DC's own writes none may outlive its term, not even to be examined apart: see `commit`. What a node says
-        # of itself is as small, and must not be refused for want of room (`cib.tree.size_limit`).
+        # The DC's writes must not outlive its term, so they are never validated in the background (see `commit`). A
+        # node's writes about itself are equally small, and must not fail because of `cib.tree.size_limit`.
         at_once = not isinstance(writer, ToolWrite)
         self._give(ClientWrite(self._last, requests, user, client, force, self._cib.wall, at_once), now)
 
     def role(self, event: RoleChanged, now: Milliseconds) -> None:
-        """Who sequences writes."""
+        """Set the replica's role, which determines the node that sequences writes."""
         self._give(event, now)
 
     @property
     def settled(self) -> tuple[Settled, ...]:
-        """The writes that the document contains."""
+        """The recent writes that the CIB already contains, used to detect duplicates."""
         return self._replica.settled
 
     def adopt(self, document: bytes, point: HistoryPoint, settled: tuple[Settled, ...], now: Milliseconds) -> None:
-        """Take the chosen document."""
+        """Replace the local CIB with the one that was chosen during the join."""
         self._give(Adopt(document, point, settled), now)
 
     def peer(self, sender: str, message: ReplicaMessage, now: Milliseconds) -> None:
-        """Another member's replica said something."""
+        """Pass a message from another member's replica to the local one."""
         self._give(MessageFrom(sender, message), now)
 
     def done(self, event: StoreEvent | ApartResult, now: Milliseconds) -> None:
-        """The store has finished something, or what was to be examined or read apart is."""
+        """Pass the result of a disk write or a background validation to the replica."""
         self._give(event, now)
 
     def fired(self, name: str, now: Milliseconds) -> None:
-        """A timer of the replica's fired."""
+        """Pass an expired timer to the replica."""
         self._give(TimerFired(name), now)
 
     @property
     def commit_due(self) -> bool:
-        """Whether writes wait to be carried out."""
+        """Whether any writes are waiting for `commit`."""
         return self._commit_due
 
     def commit(self, now: Milliseconds) -> None:
-        """Carry out what waits, as one patch.
+        """Apply the pending writes as one patch.
 
-        It is done within the event that brought it. So no write of a DC outlives its term: one that did would be
-        carried out by the next DC, and could call a node down that has come back since.
+        This happens during the event that produced them, so no write of a DC outlives its term. Otherwise the next DC
+        could apply it, and mark a node as down that has rejoined since.
         """
         self._commit_due = False
         self._give(TimerFired(COMMIT_TIMER), now)
 
     def _give(self, event: ReplicaEvent, now: Milliseconds) -> None:
-        """Let the replica take an event and carry out what it asks for."""
+        """Pass an event to the replica and translate its effects."""
         effects = self._replica.handle(event, now)
         heard: list[CibEffect] = []
         for index, effect in enumerate(effects):
@@ -233,12 +232,12 @@ class LocalReplica:
                     self._commit_due = True
                 case SetTimer() | CancelTimer() | Note():
                     self._outbox.put(effect)
-        # What has to be kept, and what others are to get, goes before anything that this node does about it.
+        # Storage and replication must precede this node's own reaction to a change.
         for each in heard:
             self._outbox.put(each)
 
     def _is_own(self, after: list[ReplicaEffect]) -> bool:
-        """Whether a status patch was made of the DC's own writes only; their answers follow it."""
+        """Return whether a status patch contains only the DC's own writes, judging by the results that follow it."""
         own = False
         for effect in after:
             if isinstance(effect, Changed):
@@ -255,11 +254,11 @@ class LocalReplica:
 def dc_role(
     term: Term, members: tuple[str, ...], votes: tuple[str, ...], quorum: Quorum, *, told: int, confirmed_in: int = 0
 ) -> RoleChanged:
-    """The role of a DC's replica. Configuration may be written only where enough members told their history.
+    """Return the role of the DC's replica. It allows configuration writes only if enough voters reported their history.
 
-    `told`: so many with a vote have. Of a half each one has to, and has to take part: it may be the only one that
-    the half has in common with a majority.
-    `confirmed_in`: the view in which the history that the DC has chosen was last confirmed.
+    `told` is the number of voters that did. In a partition with exactly half of the votes, every voter must report and
+    take part, because any of them could be the only overlap with an earlier majority. `confirmed_in` is the view in
+    which the chosen history was last confirmed.
     """
     majority = quorum.basis == "majority"
     taking_part = sum(name in votes for name in members)

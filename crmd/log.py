@@ -1,4 +1,4 @@
-"""The controller's log: notes as lines on standard error, written by a thread so that a slow disk stops nobody."""
+"""The controller's log. A thread writes it to standard error, so that a slow disk cannot block the controller."""
 
 import contextlib
 import os
@@ -12,12 +12,12 @@ from ipc.note import Level, Note, render
 from ipc.system_log import FACILITY_VARIABLE, SystemLog
 
 MAX_WAITING = 10_000
-"""Lines that may wait for the disk; more are counted and left out."""
+"""The maximum number of queued lines. Further lines are counted and dropped."""
 _RANK: dict[Level, int] = {"debug": 0, "info": 1, "notice": 2, "warning": 3, "error": 4, "critical": 5}
 
 
 class NoteLog:
-    """Shows notes of `least` and above, with time, node and process."""
+    """Writes log records of level `least` or higher, prefixed with the time, node and process."""
 
     def __init__(self, least: Level = "notice", out: TextIO | None = None, process: str = "crmd") -> None:
         self._process = process
@@ -31,13 +31,13 @@ class NoteLog:
         self._writer.start()
 
     def configure(self, node: str, debug: int) -> None:
-        """What is known once the messaging layer said who we are and how much is to be shown."""
+        """Set the node name and debug level once the cluster stack has supplied them."""
         self._node = node
         if debug > 0:
             self._least = _RANK["debug" if debug > 1 else "info"]
 
     def note(self, note: Note) -> None:
-        """Show one note, if it is important enough."""
+        """Log a record if its level is enabled."""
         if _RANK[note.level] < self._least:
             return
         self._system.send(self._node, note)
@@ -48,7 +48,7 @@ class NoteLog:
             self._left_out += 1
 
     def close(self) -> None:
-        """Write what waits, at most for a second."""
+        """Flush the queued lines, waiting at most one second."""
         self._lines.put(None)
         self._writer.join(1.0)
 

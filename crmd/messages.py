@@ -1,7 +1,7 @@
-"""The client API: what tools ask the controller of their node, and what it answers.
+"""The requests and replies of the controller's client API.
 
-Every request carries `id`, chosen by the client; the answer carries it back. A subscription's events carry the id of
-the request that made it. On the wire each is a msgpack map whose `type` is the class name.
+The client chooses each request's `id`, and the reply repeats it. Subscription events carry the ID of the `Subscribe`
+request. On the wire, each message is a MessagePack map whose `type` is the class name.
 """
 
 from typing import Literal
@@ -19,40 +19,38 @@ from stonith.messages import FenceRecord as KeptRecord
 
 
 class QueryCib(msgspec.Struct, frozen=True, tag=True):
-    """Read the local replica: what the XPath matches, a section, or where neither is named all. Answered with
-    CibContent."""
+    """Read the whole local CIB, one section or the matches of an XPath. Answered with CibContent."""
 
     id: int
     xpath: str = ""
     no_children: bool = False
     user: str = ""
-    """Let the access lists of this user hold. Only root and hacluster may act for another; for all others those of
-    their own hold whatever stands here."""
+    """The user whose ACLs apply. This is ignored unless the client is root or hacluster."""
     section: str = ""
     node_path: bool = False
     """See `cib.requests.Request`."""
 
 
 class QueryNode(msgspec.Struct, frozen=True, tag=True):
-    """Read the replica of the node that is named, to compare it with others. Answered with CibContent."""
+    """Read another node's copy of the CIB, for comparison. Answered with CibContent."""
 
     id: int
     node: str
     request: CibRequest
-    """A query."""
+    """The query to run on that node."""
     user: str = ""
-    """See `QueryCib`."""
+    """The user whose ACLs apply. See `QueryCib`."""
 
 
 class ApplyCib(msgspec.Struct, frozen=True, tag=True):
-    """Change the CIB, all requests or none, as one patch. Answered with CibApplied."""
+    """Apply requests to the CIB atomically, as one patch. Answered with CibApplied."""
 
     id: int
     requests: tuple[CibRequest, ...]
     force: bool = False
-    """Write although the partition may not write configuration (the operator's word)."""
+    """Whether to write even if the configuration is read-only in this partition."""
     user: str = ""
-    """See `QueryCib`."""
+    """The user whose ACLs apply. See `QueryCib`."""
 
 
 class TryWrites(msgspec.Struct, frozen=True, tag=True):
@@ -64,32 +62,35 @@ class TryWrites(msgspec.Struct, frozen=True, tag=True):
     id: int
     writes: tuple[Write, ...]
     user: str = ""
-    """See `QueryCib`."""
+    """The user whose ACLs apply. See `QueryCib`."""
 
 
 class Subscribe(msgspec.Struct, frozen=True, tag=True):
-    """Answered with ClusterState and CibContent at once; CibChanged and ClusterState follow at every change."""
+    """Subscribe to changes.
+
+    ClusterState and CibContent are sent at once, then CibChanged or ClusterState per change.
+    """
 
     id: int
     user: str = ""
-    """See `QueryCib`; the connection is that user's from then on."""
+    """The user whose ACLs apply to the connection from now on. See `QueryCib`."""
 
 
 class AskClusterState(msgspec.Struct, frozen=True, tag=True):
-    """Answered with ClusterState."""
+    """Request the controller's state. Answered with ClusterState."""
 
     id: int
 
 
 class WaitIdle(msgspec.Struct, frozen=True, tag=True):
-    """Answered with ClusterState when the DC has nothing left to do, or with Failed (rc 124) after the time."""
+    """Wait until the DC is idle. Answered with ClusterState, or with Failed (rc 124) on a timeout."""
 
     id: int
     timeout_ms: int
 
 
 class CleanupResource(msgspec.Struct, frozen=True, tag=True):
-    """Forget failures (and, with `refresh`, the whole history) and probe again. Empty strings mean all."""
+    """Clear failures, or the whole history with `refresh`, and probe again. Empty filters match everything."""
 
     id: int
     resource: str = ""
@@ -104,32 +105,34 @@ class UpdateAttribute(msgspec.Struct, frozen=True, tag=True):
 
     id: int
     node: str
-    """Empty: the node where the request is made; a client on another machine has to name one."""
+    """The target node, by default the local one. Remote clients must specify it."""
     name: str
     value: str | None
     lifetime: Literal["forever", "reboot"]
     set_name: str = ""
     user: str = ""
-    """See `QueryCib`."""
+    """The user whose ACLs apply. See `QueryCib`."""
     dampen_ms: int = 0
-    """How long to wait for further changes of this attribute, on any node, before it counts; only until reboot."""
+    """For a transient attribute, how long it must be unchanged on all nodes before the value takes effect."""
     private: bool = False
-    """Keep it out of the CIB, unless the node has it there already; only until reboot. Such a one counts at once, and
-    stays private until it is deleted, whatever later requests say."""
+    """Whether to keep a transient attribute out of the CIB, unless it is already there.
+
+    A private attribute takes effect immediately, and stays private until it is deleted.
+    """
 
 
 class QueryPrivate(msgspec.Struct, frozen=True, tag=True):
-    """Read private attributes as this node has them. Empty strings mean all. Answered with PrivateValues."""
+    """Read the local copy of the private attributes. Empty filters match everything. Answered with PrivateValues."""
 
     id: int
     node: str = ""
     name: str = ""
     user: str = ""
-    """See `QueryCib`."""
+    """The user whose ACLs apply. See `QueryCib`."""
 
 
 class Fence(msgspec.Struct, frozen=True, tag=True):
-    """Fence a node now, by its devices. Answered with Done or Failed when the outcome is known."""
+    """Fence a node now. Answered with Done or Failed when the outcome is known."""
 
     id: int
     target: str
@@ -138,30 +141,29 @@ class Fence(msgspec.Struct, frozen=True, tag=True):
 
 
 class ConfirmFenced(msgspec.Struct, frozen=True, tag=True):
-    """The operator's word that a node is down (`stonith_admin --confirm`). Answered with Done."""
+    """Confirm manually that a node is down (`stonith_admin --confirm`). Answered with Done."""
 
     id: int
     target: str
 
 
 class FenceHistory(msgspec.Struct, frozen=True, tag=True):
-    """Answered with FenceRecords, newest first."""
+    """Read or clean up the fencing history. Answered with FenceRecords, newest first."""
 
     id: int
     target: str = ""
     cleanup: bool = False
-    """Forget on all members what is over; the answer is what is left."""
+    """Whether to delete finished operations on all members first."""
 
 
 class CheckFencing(msgspec.Struct, frozen=True, tag=True):
-    """Let a member ask its fencing devices whether they are there, and how each node is that they reach. Switches
-    nothing. Answered with FencingChecked."""
+    """Test a member's fence devices and query their targets' status, without fencing. Answered with FencingChecked."""
 
     id: int
     node: str
-    """A member."""
+    """The member that runs the test."""
     last: bool = False
-    """Ask no device; tell what came of it the last time."""
+    """Whether to return the previous result instead of running a test."""
 
 
 class QueryDevices(msgspec.Struct, frozen=True, tag=True):
@@ -176,46 +178,46 @@ class QueryDevices(msgspec.Struct, frozen=True, tag=True):
 
 
 class ChangeFiles(msgspec.Struct, frozen=True, tag=True):
-    """Change ha.cf or authkeys on all members while they run, on all or none; only for root and the daemons' user.
+    """Change ha.cf or authkeys on all running members, or on none. Requires root or the daemons' user.
 
-    Answered with FilesChanged. Without a change each member reads its files again.
+    Without a change, each member reloads its files. Answered with FilesChanged.
     """
 
     id: int
     change: FileChange | None = None
     trial: bool = False
-    """Only say what would come of it, and which keys the members have."""
+    """Whether this is a dry run, which only reports the outcome and the members' keys."""
     force: bool = False
-    """Also in a partition that may not write configuration."""
+    """Whether to proceed even if the configuration is read-only in this partition."""
 
 
 class ListDivergences(msgspec.Struct, frozen=True, tag=True):
-    """Histories of the CIB that lost when partitions met. Answered with Divergences."""
+    """List the conflicting copies of the CIB that were saved when partitions merged. Answered with Divergences."""
 
     id: int
 
 
 class ReadMetadata(msgspec.Struct, frozen=True, tag=True):
-    """Run an agent's meta-data action on this node. `agent` as in a primitive: ocf:heartbeat:IPaddr2."""
+    """Run an agent's meta-data action on this node. `agent` has the form ocf:heartbeat:IPaddr2."""
 
     id: int
     agent: str
 
 
 class AskMessaging(msgspec.Struct, frozen=True, tag=True):
-    """Votes and links, as `heartbeat status` has them. Answered with Messaging."""
+    """Request the votes and links that `heartbeat status` shows. Answered with Messaging."""
 
     id: int
 
 
 class AskDisks(msgspec.Struct, frozen=True, tag=True):
-    """What sbd and DRBD say on this node. For those from whom nothing is hidden; answered with Disks."""
+    """Request this node's SBD and DRBD status. Requires read access to the whole CIB. Answered with Disks."""
 
     id: int
 
 
 class AskOutline(msgspec.Struct, frozen=True, tag=True):
-    """What is known at a glance, without the document. For those from whom nothing is hidden; answered with Outline."""
+    """Request a summary of a large cluster. Requires read access to the whole CIB. Answered with Outline."""
 
     id: int
     known: str = ""
@@ -223,23 +225,23 @@ class AskOutline(msgspec.Struct, frozen=True, tag=True):
 
 
 class RunCommand(msgspec.Struct, frozen=True, tag=True):
-    """Have a member run a program, as the user of its daemons; only for root and that user. Answered with Output.
+    """Run a command on a member as the daemons' user. Requires root or that user. Answered with Output.
 
-    Failed with UNAVAILABLE or NO_HOST: it was not run. With another code: that is not known.
+    Failed with UNAVAILABLE or NO_HOST means that the command did not run. With any other code, it may have run.
     """
 
     id: int
     node: str
     key: int
-    """A random number by which its output is asked for."""
+    """A random ID that identifies the command in `ReadOutput`."""
     words: tuple[str, ...]
     given: bytes
-    """Its standard input, which no log has."""
+    """The command's standard input, which is never logged."""
     timeout_ms: int
 
 
 class ReadOutput(msgspec.Struct, frozen=True, tag=True):
-    """More of what a command has printed, once it has ended. Answered with Output."""
+    """Fetch the next chunk of a finished command's output. Answered with Output."""
 
     id: int
     node: str
@@ -248,7 +250,7 @@ class ReadOutput(msgspec.Struct, frozen=True, tag=True):
 
 
 class LookAround(msgspec.Struct, frozen=True, tag=True):
-    """Have a member look for what its monitors can't see; only for root and the daemons' user. Answered with Output."""
+    """Run a read-only inspection on a member. Requires root or the daemons' user. Answered with Output."""
 
     id: int
     node: str
@@ -259,9 +261,9 @@ class LookAround(msgspec.Struct, frozen=True, tag=True):
 
 
 class ReadIncidents(msgspec.Struct, frozen=True, tag=True):
-    """What a member has kept (`crmd.incidents.files.NodeIncidents`, JSON packed by zlib). Answered with Output.
+    """Read a member's incident records. Requires read access to the whole CIB.
 
-    For those from whom nothing of the CIB is hidden.
+    Answered with Output, which holds `crmd.incidents.files.NodeIncidents` as zlib-compressed JSON.
     """
 
     id: int
@@ -270,42 +272,42 @@ class ReadIncidents(msgspec.Struct, frozen=True, tag=True):
 
 
 Errand = RunCommand | ReadOutput | LookAround | ReadIncidents
-"""What the shell of a member's controller does for a tool at any node."""
+"""A node task: a request that a member's I/O shell performs for a client on any node."""
 
 
 class Login(msgspec.Struct, frozen=True, tag=True):
-    """The first message of a client on another machine. Answered with Done or Failed.
+    """The first message of a remote client. Answered with Done or Failed.
 
-    With a certificate `password` stays empty, and `user` may.
+    With a client certificate, `password` is empty and `user` is optional.
     """
 
     id: int
     user: str
     password: str
     program: str
-    """See `ActFor`."""
+    """The client's program name."""
 
 
 class ActFor(msgspec.Struct, frozen=True, tag=True):
-    """Hand the connection over to a user on another machine, who has logged in; only root and hacluster may.
+    """Hand the connection over to an authenticated remote user. Requires root or hacluster. Answered with Done.
 
-    Answered with Done. From then on it is that user's, and no node is `this` one: see `UpdateAttribute`.
+    Later requests have that user's permissions and no default node.
     """
 
     id: int
     user: str
     program: str
-    """What that user runs, for the record of who changed the CIB last."""
+    """The remote client's program name, which the CIB records as the origin of a change."""
     address: str = ""
-    """Of the other machine, for the log."""
+    """The remote client's network address, for the log."""
 
 
 class FromBundle(msgspec.Struct, frozen=True, tag=True):
-    """All that follows on this connection comes from the inside of a container. It has no answer."""
+    """Declare that the following requests on this connection come from a bundle's container. There is no reply."""
 
     id: int
     node: str
-    """The replica's."""
+    """The name of the bundle node."""
 
 
 ClientRequest = (
@@ -337,16 +339,16 @@ ClientRequest = (
 
 
 class CibContent(msgspec.Struct, frozen=True, tag=True, omit_defaults=True):
-    """XML of what was asked for; several matches of an XPath come wrapped in <xpath-query>."""
+    """The XML result of a query. Multiple XPath matches are wrapped in <xpath-query>."""
 
     id: int
     xml: bytes
     part: Part | None = None
-    """Told to subscribers from whom access lists may hide something."""
+    """Additional information for subscribers whose ACLs may hide parts of the CIB."""
 
 
 class CibApplied(msgspec.Struct, frozen=True, tag=True):
-    """The change is in force and kept. `kept_on` of `members` nodes have it on disk (0 for status changes)."""
+    """The change was applied. `kept_on` of the `members` nodes have it on disk, or 0 for a status change."""
 
     id: int
     version: tuple[int, int, int]
@@ -379,39 +381,39 @@ class ClusterState(msgspec.Struct, frozen=True, tag=True):
     id: int
     node: str
     dc: str
-    """Empty while there is none."""
+    """The DC's name, or empty while there is no DC."""
     fsa_state: str
     """S_IDLE, S_TRANSITION_ENGINE, S_NOT_DC …"""
     view: int
-    """0: in no view."""
+    """The membership number, or 0 if this node is not a member."""
     members: tuple[str, ...]
     quorate: bool
     quorum_basis: str
     config_writes: bool
     cib_version: tuple[int, int, int]
     advice: tuple[str, ...] = ()
-    """Sentences about risks of the configuration, and what is waited for."""
+    """Notices about configuration risks and about what the cluster is waiting for."""
     idle: bool = False
-    """The DC has nothing to do (on a node that is not DC: as the DC last said)."""
+    """Whether the DC is idle, according to its last status."""
     all_know: tuple[str, ...] = ()
-    """The abilities that every member has."""
+    """The capabilities that every member supports."""
     node_ids: tuple[tuple[str, int], ...] = ()
-    """Each node's name with its id in Corosync's list; empty where that is not the engine."""
+    """The name and Corosync ID of each node. Empty unless Corosync is the cluster stack."""
     topics: tuple[Topic, ...] = ()
     """The topic of each entry of `advice`. Empty if the DC runs an older version."""
 
 
 class Done(msgspec.Struct, frozen=True, tag=True):
-    """It was done."""
+    """The request succeeded."""
 
     id: int
     text: str = ""
     changed: bool = True
-    """False: it was so already."""
+    """False if the requested state already existed."""
 
 
 class Failed(msgspec.Struct, frozen=True, tag=True):
-    """It was refused or failed and nothing changed. `rc` is Pacemaker's exit code (crm_error knows them)."""
+    """The request was rejected or failed. `rc` is a Pacemaker exit code, as listed by crm_error."""
 
     id: int
     rc: int
@@ -420,14 +422,14 @@ class Failed(msgspec.Struct, frozen=True, tag=True):
 
 
 class PrivateValues(msgspec.Struct, frozen=True, tag=True):
-    """Answer to QueryPrivate: node, name and value of each that the user may read."""
+    """Answer to QueryPrivate: the node, name and value of each private attribute that the user may read."""
 
     id: int
     values: tuple[tuple[str, str, str], ...]
     waiting: tuple[tuple[str, str, str], ...] = ()
-    """The same of values that are not in the CIB before their delay is over."""
+    """The node, name and value of dampened attributes that have not been written to the CIB yet."""
     deleted: tuple[tuple[str, str], ...] = ()
-    """Node and name of attributes of either kind that this node knows to have been deleted."""
+    """The node and name of recently deleted private and transient attributes."""
 
 
 class FenceRecord(msgspec.Struct, frozen=True):
@@ -444,13 +446,13 @@ class FenceRecord(msgspec.Struct, frozen=True):
     """Wall clock seconds, 0 while pending."""
     reason: str = ""
     asked_at: int = 0
-    """Wall clock seconds; 0: not told."""
+    """The Unix time of the request, or 0 if unknown."""
     why: str = ""
-    """Why the cluster wanted it; empty: not told."""
+    """The cluster's reason for the fencing, if known."""
 
     @classmethod
     def of(cls, record: KeptRecord) -> "FenceRecord":
-        """What the fencers' record has under the same names."""
+        """Convert the fencer's internal record to the client format."""
         return msgspec.convert(record, cls, from_attributes=True)
 
 
@@ -460,17 +462,17 @@ class FenceRecords(msgspec.Struct, frozen=True, tag=True):
     id: int
     records: tuple[FenceRecord, ...]
     fenced_until: int = 0
-    """Of one target: what had failed there by then was ended by a fencing. Seconds on this node's wall clock."""
+    """For a single target, the local Unix time up to which its failures are known to be resolved by fencing."""
 
 
 class FencingChecked(msgspec.Struct, frozen=True, tag=True):
-    """Answer to CheckFencing: each device itself, and each way from the member over a device to another node."""
+    """Answer to CheckFencing: the result for each device, and for each node that the device can fence."""
 
     id: int
     node: str
     answers: tuple[DeviceAnswer, ...]
     checked_at: int
-    """Wall clock seconds; 0: it was never tested since the controller of that member started."""
+    """The Unix time of the test, or 0 if none has run since the member's controller started."""
 
 
 class DevicesQueried(msgspec.Struct, frozen=True, tag=True):
@@ -482,28 +484,28 @@ class DevicesQueried(msgspec.Struct, frozen=True, tag=True):
 
 
 class NodeFiles(msgspec.Struct, frozen=True):
-    """What came of a change of files on one member."""
+    """The result of changing ha.cf or authkeys on one member."""
 
     node: str
     taken: FilesTaken
 
 
 class FilesChanged(msgspec.Struct, frozen=True, tag=True):
-    """Answer to ChangeFiles. After the trial that comes first a member may still fail, as with a full disk."""
+    """Answer to ChangeFiles. A member can still fail after the dry run, for example if its disk is full."""
 
     id: int
     members: tuple[NodeFiles, ...]
     off: tuple[str, ...]
-    """Configured nodes that are no members now, and have their files as they were."""
+    """The configured nodes that are offline, and whose files were therefore not changed."""
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """Of the members that did not do it, each behind its name."""
+        """The errors of the members that failed, each prefixed with the node name."""
         return tuple(f"{one.node}: {text}" for one in self.members if not one.taken.ok for text in one.taken.problems)
 
 
 class Divergence(msgspec.Struct, frozen=True):
-    """A CIB that was set aside."""
+    """A conflicting copy of the CIB that was saved after a network partition."""
 
     path: str
     version: tuple[int, int, int]
@@ -522,54 +524,57 @@ class Divergences(msgspec.Struct, frozen=True, tag=True):
 
 
 class Metadata(msgspec.Struct, frozen=True, tag=True):
-    """Answer to ReadMetadata."""
+    """Answer to ReadMetadata: the agent's meta-data XML."""
 
     id: int
     xml: bytes
 
 
 class Messaging(msgspec.Struct, frozen=True, tag=True):
-    """Answer to AskMessaging."""
+    """Answer to AskMessaging: the status of the cluster stack."""
 
     id: int
     status: Status
 
 
 class Disks(msgspec.Struct, frozen=True, tag=True):
-    """Answer to AskDisks. None: that program is not installed."""
+    """Answer to AskDisks: the SBD and DRBD status. A field is None if its program is not installed."""
 
     id: int
     sbd: dict[str, dict[str, int]] | None = None
-    """The timeouts on each disk, in seconds; none where it can't be read."""
+    """The timeouts on each SBD disk, in seconds. The entry of an unreadable disk is empty."""
     drbd: bytes | None = None
-    """What `drbdsetup status --json` prints; empty where it fails."""
+    """The output of `drbdsetup status --json`, or empty if the command failed."""
     split_brains: tuple[str, ...] = ()
-    """Each as RESOURCE-VOLUME."""
+    """The DRBD volumes in split brain, each as RESOURCE-VOLUME."""
 
 
 class Outline(msgspec.Struct, frozen=True, tag=True):
-    """Answer to AskOutline. Where the `stamp` is the known one, or the cluster is not large, it has nothing else."""
+    """Answer to AskOutline. Only `stamp` is set if the summary is unchanged or the cluster is small."""
 
     id: int
     stamp: str
-    """Empty: the cluster is small enough to be read whole, or its services are not known yet."""
+    """The summary's version.
+
+    Empty if the cluster is small enough to read in full, or its services are not known yet.
+    """
     xml: bytes = b""
     """See `Document.to_outline_bytes`."""
     services: bytes = b""
-    """`pengine.explain.service_values.Service`s as MessagePack, as this node saw them last."""
+    """The latest service states (`pengine.explain.service_values.Service`), encoded as MessagePack."""
     state: str = ""
-    """The version of the document that these are of."""
+    """The CIB version from which `services` was computed."""
 
 
 class Output(msgspec.Struct, frozen=True, tag=True):
-    """What came of an errand."""
+    """The exit code and output of a node task."""
 
     id: int
     code: int
     out: bytes
     err: bytes = b""
     more: bool = False
-    """ReadOutput has the rest."""
+    """Whether more output can be fetched with `ReadOutput`."""
 
 
 ClientReply = (

@@ -1,8 +1,7 @@
-"""How every part of the controller asks for something: it puts an effect into its outbox, in order.
+"""The ordered queue into which the controller's components put their effects.
 
-Nothing is handed back by calls, so nothing can be lost on the way up. Whoever owns the outbox takes the effects after
-each call and performs them. What every part may ask for is `Common`; what only one may, for another part of the
-controller, is a union beside that part.
+Components do not return effects, so a caller cannot drop one by mistake. The owner of the outbox performs them after
+each call. `Common` lists the effects available to all components, and each component defines its own additional ones.
 """
 
 from __future__ import annotations
@@ -18,14 +17,14 @@ from ipc.note import Level, Note
 
 
 class Say(msgspec.Struct, frozen=True, tag=True):
-    """Send to these members (this node too, if it is named), or to every other one if `to` is empty."""
+    """Send a message to the members in `to`, which may include this node, or to all other members if it is empty."""
 
     to: tuple[str, ...]
     message: PeerMessage
 
 
 class TellDc(msgspec.Struct, frozen=True, tag=True):
-    """Send to the DC that this node serves, which may be itself; nothing is sent when it serves none."""
+    """Send a message to the DC that this node has joined, or drop it if there is none."""
 
     message: PeerMessage
 
@@ -37,21 +36,21 @@ Each = TypeVar("Each")
 
 
 class Outbox(Generic[Asked]):
-    """Effects in the order in which they were asked for. `Asked` is what may be put in beside `Common`."""
+    """An ordered queue of effects. The type parameter lists the effects allowed in addition to `Common`."""
 
     def __init__(self) -> None:
         self.effects: list[Common | Asked] = []
 
     def put(self, effect: Common | Asked) -> None:
-        """Ask for something."""
+        """Queue an effect."""
         self.effects.append(effect)
 
     def say(self, to: str, message: PeerMessage) -> None:
-        """Send to a member, or to every other one if `to` is empty."""
+        """Queue a message to one member, or to all other members if `to` is empty."""
         self.effects.append(Say((to,) if to else (), message))
 
     def note(self, level: Level, event: str, text: str, **fields: str | int | bool) -> None:
-        """Have something logged."""
+        """Queue a log record."""
         self.effects.append(Note(level, event, text, fields))
 
     def timer(self, timer: Timer, at: int) -> None:
@@ -64,6 +63,6 @@ class Outbox(Generic[Asked]):
 
 
 def take(outbox: Outbox[Each]) -> list[Common | Each]:
-    """What was asked for since the last call."""
+    """Remove and return all queued effects."""
     effects, outbox.effects = outbox.effects, []
     return effects

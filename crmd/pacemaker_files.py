@@ -1,11 +1,11 @@
-"""The stored CIB where Pacemaker keeps its own, for programs that look there: `pcs config`, crmsh's report, backups.
+"""Mirrors the stored CIB in Pacemaker's directory, for `pcs config`, crmsh's report and backup tools.
 
-`cib.xml` there is a copy, since an archive would hold a link as a link; `cib-N.raw` are links to the store's. As with
-Pacemaker, who puts another `cib.xml` there while the node is stopped removes `cib.xml.sig`, and the next start takes
-it. No crash removes that file, so that a copy which is behind is never taken for somebody's wish.
+`cib.xml` is a copy, because an archive would store only a symbolic link. The `cib-N.raw` files are links into the
+store. As with Pacemaker, an administrator can replace `cib.xml` on a stopped node and remove `cib.xml.sig`, and the
+next start imports it. A crash never removes the signature, so an outdated copy is never mistaken for a restore.
 
-The directory belongs to hacluster, and root works in it: no link is followed there, and no file is written twice.
-Pacemaker's own files wait in `cib.distrib` beside it.
+Root writes in this directory although hacluster owns it, so links are never followed and existing files are never
+opened for writing. Pacemaker's original files are kept in `cib.distrib` next to it.
 """
 
 from __future__ import annotations
@@ -32,21 +32,21 @@ DIRECTORY = Path("/var/lib/pacemaker/cib")
 SIGNATURE = f"{DOCUMENT}.sig"
 REFUSED = f"{DOCUMENT}.refused"
 _ASIDE, _MOVING = "cib.distrib", "cib.distrib.moving"
-"""While the first exists, all files of a CIB in the directory are ours; while the second does, none is."""
+"""The backup directory, and its name during a move. The CIB files are Pacekeeper's only while the first exists."""
 _OF_A_CIB = re.compile(r"cib(?:\.xml|-\d+\.raw)(?:\.sig)?|cib\.last")
 _SIGNED = b"cib.xml is Pacekeeper's copy. Without this file, the node's next start takes it as its configuration.\n"
 
 
 def take_over(root: Path) -> bool:
-    """Put Pacemaker's files aside, on a node of ours that has the directory; whether that was done just now.
+    """Move Pacemaker's CIB files to the backup directory if necessary, and return whether they were moved.
 
-    Raises OSError. This and `give_back` may be called again after an interruption at any point.
+    Raise `OSError` on failure. This function and `give_back` can be repeated after an interruption at any point.
     """
     directory = root / DIRECTORY.relative_to("/")
     aside, moving = directory.with_name(_ASIDE), directory.with_name(_MOVING)
     if not (root / PLACED.relative_to("/")).exists() or not directory.is_dir() or aside.exists():
         return False
-    if directory.is_symlink():  # an administrator's arrangement, or hacluster's trap
+    if directory.is_symlink():  # Either a custom setup or a symlink attack by hacluster.
         return False
     moving.mkdir(mode=0o700, exist_ok=True)
     _move(directory, moving)
@@ -55,7 +55,7 @@ def take_over(root: Path) -> bool:
 
 
 def give_back(root: Path) -> None:
-    """The directory is as Pacemaker left it. Raises OSError."""
+    """Remove the mirror and restore Pacemaker's original CIB files, or raise `OSError`."""
     directory = root / DIRECTORY.relative_to("/")
     aside, moving = directory.with_name(_ASIDE), directory.with_name(_MOVING)
     if not directory.is_dir():  # its package was purged
@@ -71,7 +71,7 @@ def give_back(root: Path) -> None:
 
 
 def show(root: Path, store: Path) -> None:
-    """Let the directory have what the store's has now. Raises OSError."""
+    """Update the mirror in Pacemaker's directory from the store, or raise `OSError`."""
     take_over(root)
     if not _is_ours(root) or not (store / DOCUMENT).exists():
         return
@@ -81,7 +81,8 @@ def show(root: Path, store: Path) -> None:
             _put(there, SIGNATURE, _SIGNED)
             os.fsync(there)
         _put(there, DOCUMENT, (store / DOCUMENT).read_bytes())
-        # The store's newest is the present version. Who restores Pacemaker's newest takes the last change back.
+        # Omit the store's newest archive, which is the current version. In Pacemaker, restoring the newest archive
+        # undoes the last change.
         numbered = sorted((int(found[1]), found[0]) for found in map(ARCHIVE.match, os.listdir(store)) if found)
         wanted, linked = {name for _, name in numbered[:-1]}, set(filter(ARCHIVE.match, names))
         for name in linked - wanted:
@@ -91,9 +92,9 @@ def show(root: Path, store: Path) -> None:
 
 
 def open_store(root: Path, directory: Path, validator: Validator) -> Store:
-    """The store, with a configuration that was restored in Pacemaker's place as its next version.
+    """Open the CIB store, importing any configuration that was restored into Pacemaker's directory.
 
-    Raises as `Store.open`.
+    Raise the same exceptions as `Store.open`.
     """
     store, source = Store.open(directory, validator), str(DIRECTORY / DOCUMENT)
     try:
@@ -118,7 +119,7 @@ def open_store(root: Path, directory: Path, validator: Validator) -> Store:
 
 
 def _restored(root: Path, source: str, validator: Validator) -> Document | None:
-    """Raises CibError, OSError."""
+    """Return the validated CIB that was restored into Pacemaker's directory, if any. Raise `CibError` or `OSError`."""
     if not _is_ours(root):
         return None
     with _opened(root / DIRECTORY.relative_to("/")) as there:
@@ -152,7 +153,7 @@ def _move(origin: Path, target: Path) -> None:
 
 
 def _put(there: int, name: str, content: bytes) -> None:
-    """Not brought to the disk: the next start writes it again."""
+    """Replace a file atomically. It is not synced to disk, because the next start writes it again."""
     new = f".{name}.pacekeeper"
     with suppress(FileNotFoundError):
         os.unlink(new, dir_fd=there)

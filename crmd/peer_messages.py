@@ -1,8 +1,8 @@
-"""What the controllers of a view tell each other, inside heartbeat's messages.
+"""The messages that controllers exchange over the cluster stack.
 
-Each message is delivered within the view it was sent in, in its sender's order, or not at all; so a message never
-speaks of another view, and whatever is unfinished when the view changes is told again in the join that follows.
-What a DC sends carries its `Term`; a member takes it only from the DC that it accepted.
+A message is delivered in the view in which it was sent and in its sender's order, or not at all. Anything unfinished at
+a view change is reported again in the next join. A DC's messages carry its `Term`, and a member accepts them only from
+the DC that it has accepted.
 """
 
 from __future__ import annotations
@@ -25,72 +25,74 @@ from stonith.messages import FencerMessage
 
 
 class Term(msgspec.Struct, frozen=True, order=True):
-    """The time of one DC: compared by view, then by election round within the view."""
+    """Identifies one DC's period in office. Terms are ordered by view, then by election round."""
 
     view: int
     round: int
     dc: str
 
     def newer(self, other: Term) -> bool:
-        """Whether this is a later election than `other`'s; two DCs of one round are not newer than each other."""
+        """Return whether this term is from a later election than `other`. Of two DCs in one round, neither is newer."""
         return (self.view, self.round) > (other.view, other.round)
 
 
 NO_TERM = Term(0, 0, "")
 LEFT_RUNNING = "left-running"
-"""The ability to heed what a node left running when it stopped."""
+"""Capability: honours the mark for resources that a stopped node left running."""
 FENCING_CHECKS = "fencing-checks"
-"""The ability to ask one's fencing devices for another member (`CheckFencing`)."""
+"""Capability: tests its fence devices for another member (`CheckFencing`)."""
 DAMPENING = "dampening"
-"""The ability to collect changes of an attribute as DC (`UpdateAttribute.dampen_ms`)."""
+"""Capability: dampens attribute changes as DC (`UpdateAttribute.dampen_ms`)."""
 FILES = "files"
-"""The ability to change ha.cf and authkeys, and to go on with them (`FilesOrder`)."""
+"""Capability: changes and reloads ha.cf and authkeys online (`FilesOrder`)."""
 NODE_NUMBERS = "node-numbers"
-"""The ability to keep from giving a node the id that another one has or had."""
+"""Capability: assigns numeric node IDs and never reuses one."""
 PRIVATE_ATTRIBUTES = "private-attributes"
-"""The ability to keep private attributes outside of the CIB (`PrivateChanged`)."""
+"""Capability: stores private attributes outside the CIB (`PrivateChanged`)."""
 ERRANDS = "errands"
-"""The ability to do something for a tool at another node (`crmd.messages.Errand`)."""
+"""Capability: performs node tasks for clients on other nodes (`crmd.messages.Errand`)."""
 REMOTE_NODES = "remote-nodes"
-"""The ability to hold connections to remote machines, and to run agents in containers (`ToRemote`, `TryToReach`)."""
+"""Capability: connects to remote nodes and runs agents in containers (`ToRemote`, `TryToReach`)."""
 DRILLS = "drills"
-"""The ability to take back a drill as DC, and to count it as planned (`crmd.drill_mark`)."""
+"""Capability: rolls back a live drill as DC, and records its outages as planned (`crmd.drill_mark`)."""
 WAITING_VALUES = "waiting-values"
-"""The ability to tell tools of values that wait at the DC (`Dampened`)."""
+"""Capability: reports dampened values that the DC has not written yet (`Dampened`)."""
 ABILITIES = (
     LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES, ERRANDS, REMOTE_NODES, DRILLS,
     WAITING_VALUES,
 )  # fmt: skip
-"""What a controller of this version can do that one of release 0.1 can't. What needs all members to be able to do it is
-done only when all have said so in their JoinRequest."""
+"""The capabilities added since release 0.1.
+
+A feature that needs all members is used only after each has listed the capability in its `JoinRequest`.
+"""
 
 
 class Vote(msgspec.Struct, frozen=True, tag=True):
-    """To whoever counts: I take part in this round, and this is what speaks for me."""
+    """A member's participation in an election round, with the facts by which it is ranked as a candidate."""
 
     view: int
     round: int
     incarnation: int
     is_dc: bool
-    """I was the acting DC when the election began."""
+    """Whether the sender was the acting DC when the election began."""
     served: int
-    """Members that I led then; where two partitions met, the larger one's DC stays."""
+    """The number of members that the sender led. When partitions merge, the larger partition's DC wins."""
     uptime_minutes: int
     collector: str = ""
-    """Who counts for me; my own name calls for votes. Empty: I vote to all, count for myself, and need all votes."""
+    """The sender's collector. Its own name requests votes. If empty, the sender broadcasts and counts for itself."""
     awaited: tuple[str, ...] = ()
-    """From a collector: whose votes are overdue."""
+    """In a collector's message, the members whose votes are overdue."""
     winner: str = ""
-    """From a collector, to those that named one: the result."""
+    """In a collector's final message, the winner of the election."""
 
 
 class FencingHere(msgspec.Struct, frozen=True):
-    """What a member's fencer knows and a DC has to, whoever asked for it."""
+    """The status of a member's fencer, which the DC needs regardless of who requested the operations."""
 
     resets: tuple[str, ...]
-    """Nodes that are to be reset, from the request to the device's answer."""
+    """The nodes for which fencing has been requested and has not finished."""
     ended: tuple[tuple[str, int], ...]
-    """Nodes, each with the life that a device or a person ended, as far as none of them was seen in a later one."""
+    """The nodes that were fenced or confirmed as down and have not returned, each with its generation."""
 
 
 NO_FENCING = FencingHere((), ())
@@ -101,137 +103,141 @@ class PrivateSet(msgspec.Struct, frozen=True):
 
     node: str
     life: int | None
-    """The generation of the member whose they are; None: they were set while the node was none."""
+    """The generation that the attributes belong to, or None if they were set while the node was not a member."""
     version: tuple[int, int, int]
-    """View and round of the DC that changed them last, and the number of that change."""
+    """The view and round of the DC that made the last change, and a change counter."""
     values: tuple[tuple[str, str], ...] = ()
     counted: tuple[tuple[str, int], ...] = ()
-    """The last requests that added to a value, by member and number: those must not be done twice."""
+    """The member and number of recent increment requests, so that none is applied twice."""
 
 
 class PrivateChanged(msgspec.Struct, frozen=True, tag=True):
-    """DC to the members that have said that they keep them: these nodes have other private attributes."""
+    """DC to members that support it: new versions of some nodes' private attributes."""
 
     term: Term
     sets: tuple[PrivateSet, ...]
 
 
 class Dampened(msgspec.Struct, frozen=True, tag=True):
-    """DC to the members that have said that they know it: a node's value of an attribute waits for its delay."""
+    """DC to members that support it: a dampened attribute value is waiting to be written."""
 
     term: Term
     name: str
     node: str = ""
-    """Empty: the wait is over, for all nodes."""
+    """The node that the value belongs to. An empty name means that the delay has ended for all nodes."""
     value: str | None = None
 
 
 class Offer(msgspec.Struct, frozen=True, tag=True):
-    """DC to a member: I am the DC of this term; join me."""
+    """DC to member: an invitation to join the DC of this term."""
 
     term: Term
     incarnation: int
     previous: Term
-    """The DC's term before this one, if this member's state was recorded in it and nothing was missed since;
-    otherwise NO_TERM. A member that served in exactly that term leaves out what the CIB has already."""
+    """The DC's previous term if it recorded this member's state and has missed nothing since, or `NO_TERM`.
+
+    A member that served in exactly that term omits its resource table.
+    """
     tells_first: bool = False
-    """This DC orders nothing before every member's CIB has what it recorded of the nodes."""
+    """Whether this DC replicates the node states to every member before it requests any action."""
 
 
 class Refuse(msgspec.Struct, frozen=True, tag=True):
-    """To a DC whose offer or order is out of date: this is the term that I accepted."""
+    """Member to an outdated DC: its offer or request was rejected because the member has accepted another term."""
 
     term: Term
     accepted: Term
 
 
 class JoinRequest(msgspec.Struct, frozen=True, tag=True):
-    """Answer to Offer: what the DC must know of this node before it decides anything."""
+    """Answer to Offer: the member's state, which the DC needs before it runs the scheduler."""
 
     term: Term
     incarnation: int
     point: HistoryPoint
-    """Where the history of this node's CIB stands."""
+    """The position of the member's CIB in the CIB's history."""
     table: ResourceTable | None
-    """What lrmd knows, all of it; None where the DC's CIB has it (same DC, same controller, nothing missed)."""
+    """The executor's full resource table, or None if the DC's CIB is already up to date."""
     unrecorded: tuple[Finished, ...]
-    """Results that were not seen in the CIB, oldest first."""
+    """The results that no DC has acknowledged, oldest first."""
     in_flight: tuple[Operation, ...]
-    """Operations that were ordered here and have no result yet; a new DC waits for them, and repeats none."""
+    """The operations that have no result yet. A new DC waits for them and does not repeat them."""
     attributes: tuple[tuple[str, str], ...] | None
-    """This node's transient attributes as its own replica has them; they count with a table only. None: it has been
-    in no cluster yet."""
+    """The node's transient attributes in its own replica, used only with `table`.
+
+    None before its first recorded join.
+    """
     stopping: bool
-    """This node was asked to stop."""
+    """Whether the node is shutting down."""
     cold: bool
-    """This controller has not been in a running cluster since it started."""
+    """Whether this is the controller's first join since it started."""
     met_quorum: bool = False
-    """This controller has taken part in a view with quorum since it started."""
+    """Whether the controller has been part of a quorate partition since it started."""
     knows: tuple[str, ...] = ()
-    """What this controller can do beyond those of release 0.1, by name (ABILITIES)."""
+    """The controller's capabilities (see `ABILITIES`)."""
     fencing: FencingHere | None = None
-    """None: this member does not say such things."""
+    """The status of the member's fencer, or None from a release that does not report it."""
     served: Term = NO_TERM
-    """The last term in which this controller took orders, if that DC was one that tells first."""
+    """The last term in which the controller accepted action requests, provided that its DC set `Offer.tells_first`."""
     private: tuple[PrivateSet, ...] = ()
-    """The private attributes of all nodes, as this controller has them."""
+    """The controller's copy of the private attributes of all nodes."""
     recorded: tuple[Member, ...] = ()
-    """The members whose state a DC recorded last, as far as this controller knows: of these lives the CIB speaks."""
+    """The incarnations that a DC last recorded in the CIB, as far as this controller knows."""
     deaf: tuple[Deaf, ...] = ()
-    """What this node knows of why nodes were lost that are still heard."""
+    """The one-way connectivity failures that explain why nodes were lost although their heartbeats still arrive."""
     connections: tuple[str, ...] = ()
-    """The remote machines whose connection it holds or is making: each will join, or be reported."""
+    """The remote nodes that the member is connected or connecting to. Each will join or produce a result."""
 
 
 class FetchCib(msgspec.Struct, frozen=True, tag=True):
-    """DC to the member whose CIB was chosen: send it."""
+    """DC to member: send the whole CIB, which was chosen as the best."""
 
     term: Term
 
 
 class CibHere(msgspec.Struct, frozen=True, tag=True):
-    """A whole document and where its history stands."""
+    """Answer to FetchCib: the whole CIB and its position in the CIB's history."""
 
     term: Term
     document: bytes
     point: HistoryPoint
     settled: tuple[Settled, ...]
-    """The writes that the document contains, so that none is carried out twice."""
+    """The recent writes that the CIB contains, so that none is applied twice."""
 
 
 class JoinAck(msgspec.Struct, frozen=True, tag=True):
-    """DC to a member: you are in. The replicas then see to it that all have the agreed document."""
+    """DC to member: the join request was accepted. The replicas then synchronise the CIB."""
 
     term: Term
     private: tuple[PrivateSet, ...] | None = None
-    """The private attributes of all nodes; None: this DC can't keep them."""
+    """The private attributes of all nodes, or None if the DC does not support them."""
     remote_nodes: bool = False
-    """This DC knows the messages about remote machines."""
+    """Whether the DC supports remote nodes."""
 
 
 class JoinConfirm(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: my replica is at the agreed version, and I take orders from you."""
+    """Member to DC: the member's CIB is in sync, and it now accepts action requests."""
 
     term: Term
 
 
 class DcStatus(msgspec.Struct, frozen=True, tag=True):
-    """DC to every member: at each change, and regularly as a sign of life."""
+    """DC to all members: the DC's status, sent on every change and periodically as a keepalive."""
 
     term: Term
     fsa_state: str
     idle: bool
     advice: tuple[str, ...] = ()
     wall: int = 0
-    """The DC's wall clock in seconds, in the regular ones; else 0."""
+    """The DC's Unix time in periodic messages, and otherwise 0."""
     all_know: tuple[str, ...] = ()
-    """The abilities that all members have."""
+    """The capabilities that all members support."""
     topics: tuple[Topic, ...] = ()
     """The topic of each entry of `advice`. Empty if the DC runs an older version."""
 
 
 class VotersCommitted(msgspec.Struct, frozen=True, tag=True):
-    """DC to every member: these nodes have a vote, by a configuration that no crash can undo."""
+    """DC to all members: a configuration with these voters is now durable."""
 
     term: Term
     nodes: tuple[str, ...]
@@ -256,26 +262,26 @@ class CancelOrder(msgspec.Struct, frozen=True, tag=True):
 
 
 class ForgetOrder(msgspec.Struct, frozen=True, tag=True):
-    """Drop what lrmd remembers of a resource. Answered with OrderDone."""
+    """Erase a resource's history in lrmd. Answered with OrderDone."""
 
     stamp: OrderStamp
     key: str
     resource: str
     for_good: bool = False
-    """Also if it may be active (see `lrmd.messages.Forget`)."""
+    """Whether to stop tracking the resource even if it may be active (see `lrmd.messages.Forget`)."""
 
 
 class LeaveOrder(msgspec.Struct, frozen=True, tag=True):
-    """do_shutdown: nothing that is managed runs on the member any more; it may leave."""
+    """DC to member: all its managed resources have stopped, so it may leave the cluster (do_shutdown)."""
 
     stamp: OrderStamp
     key: str
     leave_running: bool = False
-    """What still runs there may go on: every member heeds the mark that says so (`crmd.recorded.left_running`)."""
+    """Whether remaining resources may keep running, because all members honour `crmd.recorded.left_running`."""
 
 
 class OrderDone(msgspec.Struct, frozen=True, tag=True):
-    """Answer to an order whose outcome is not kept in the history, or that was not taken."""
+    """The reply to an action request that was rejected, or whose outcome is not recorded in the history."""
 
     key: str
     outcome: Literal["done", "failed", "refused"]
@@ -283,15 +289,15 @@ class OrderDone(msgspec.Struct, frozen=True, tag=True):
 
 
 class Results(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: results to be written into the CIB, oldest first. Sent again until Recorded says so."""
+    """Member to DC: operation results for the CIB, oldest first. They are resent until Recorded acknowledges them."""
 
     results: tuple[Finished, ...]
     fencing: FencingHere | None = None
-    """What the fencer knows, when that changed; then there may be no results."""
+    """The fencer's status if it has changed, in which case `results` is empty."""
 
 
 class ResultKey(msgspec.Struct, frozen=True):
-    """What tells one result of a node from all others of its lrmd."""
+    """Uniquely identifies an operation result among those of one executor."""
 
     call_id: int
     exit_code: int
@@ -300,7 +306,7 @@ class ResultKey(msgspec.Struct, frozen=True):
 
 
 def result_key(result: Finished) -> ResultKey:
-    """The key of a result."""
+    """Return the key by which a result is acknowledged."""
     return ResultKey(result.call_id, result.exit_code, int(result.status), result.changed_at)
 
 
@@ -317,7 +323,7 @@ class Forward(msgspec.Struct, frozen=True, tag=True):
     request: ClientRequest
     user: str
     asker: str = ""
-    """Who asks, for people (`crmd.asker`); empty from a member that does not say it."""
+    """A description of the client (`crmd.asker`). Older releases leave it empty."""
 
 
 class ForwardAnswer(msgspec.Struct, frozen=True, tag=True):
@@ -328,7 +334,7 @@ class ForwardAnswer(msgspec.Struct, frozen=True, tag=True):
 
 
 class FilesOrder(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: have your messaging layer change its files. Answered with FilesAnswer."""
+    """DC to member: change ha.cf or authkeys. Answered with FilesAnswer."""
 
     term: Term
     take: TakeFiles
@@ -342,12 +348,12 @@ class FilesAnswer(msgspec.Struct, frozen=True, tag=True):
 
 
 class RemoteState(msgspec.Struct, frozen=True, tag=True):
-    """A remote machine's join: what a JoinRequest says of a member's executor."""
+    """A remote node's join request, which reports the state of its executor."""
 
     life: int
-    """Another one after a start of its software, and after it has stopped everything by itself."""
+    """The node's generation. It changes when `remoted` restarts or stops all resources by itself."""
     number: int
-    """Grows with each state that it tells."""
+    """A sequence number that increases with each state report."""
     table: ResourceTable
     unrecorded: tuple[Finished, ...]
     in_flight: tuple[Operation, ...]
@@ -355,38 +361,42 @@ class RemoteState(msgspec.Struct, frozen=True, tag=True):
 
 
 class Stopping(msgspec.Struct, frozen=True, tag=True):
-    """A remote machine was asked to stop: its resources are to be moved away."""
+    """A remote node is shutting down, so its resources must be moved away."""
 
 
 class Leased(msgspec.Struct, frozen=True, tag=True):
-    """A remote machine will stop what it runs when no owner is heard. Said after each join, and after maintenance."""
+    """A remote node confirms that it stops its resources if it loses its owner. Sent after joins and maintenance."""
 
 
 class Rival(msgspec.Struct, frozen=True, tag=True):
-    """A remote machine has refused this member as its owner."""
+    """A remote node rejected an attempt by `member` to become its owner."""
 
     member: str
 
 
 class Sought(msgspec.Struct, frozen=True, tag=True):
-    """The link is lost, and what was on its way. A RemoteState follows, or a result of the connection."""
+    """The link to a remote node was lost, with any messages in transit.
+
+    A RemoteState or a connection result follows.
+    """
 
 
 class TryToReach(msgspec.Struct, frozen=True, tag=True):
-    """DC to member: tell `asker` by Reached if this remote machine answers. Within OfRemote: have all others try.
+    """DC to member: probe a remote node, and send Reached to `asker` if it answers.
 
-    An asker that gets its own question back knows that they were told.
+    Inside OfRemote, it asks the DC to send this request to all members. The asker's own copy confirms that the DC did
+    so.
     """
 
     node: str
     address: MachineAddress
     asker: str
     for_ms: int
-    """How long to go on trying."""
+    """How long to keep trying."""
 
 
 class WasFenced(msgspec.Struct, frozen=True, tag=True):
-    """To a remote machine that counts as down: stop everything."""
+    """DC to a remote node that is recorded as down: stop all resources."""
 
 
 FromMachine = RemoteState | Results | OrderDone | Stopping | Leased | Rival
@@ -394,14 +404,14 @@ ToMachine = Order | CancelOrder | ForgetOrder | Recorded | WasFenced
 
 
 class OfRemote(msgspec.Struct, frozen=True, tag=True):
-    """Member to DC: of a remote machine whose connection it holds."""
+    """Member to DC: a message from or about a remote node whose connection the member holds."""
 
     node: str
     message: FromMachine | Sought | TryToReach
 
 
 class ToRemote(msgspec.Struct, frozen=True, tag=True):
-    """DC to the owner of a remote machine: pass this on. `join`: life and number of the state that the DC knows."""
+    """DC to a remote node's owner: relay this message. `join` identifies the state report that it is based on."""
 
     node: str
     join: tuple[int, int]
@@ -409,7 +419,7 @@ class ToRemote(msgspec.Struct, frozen=True, tag=True):
 
 
 class Reached(msgspec.Struct, frozen=True, tag=True):
-    """Answer to TryToReach."""
+    """Answer to TryToReach: the remote node is reachable from the sender."""
 
     node: str
 
@@ -460,7 +470,7 @@ PeerMessage = (
 
 
 class PeerMessageError(ValueError):
-    """Bytes that are no message of a controller of this version."""
+    """Raised if a payload is not a controller message that this version understands."""
 
 
 _encoder = msgspec.msgpack.Encoder()
@@ -468,12 +478,12 @@ _decode: Callable[[bytes], PeerMessage] = msgpack_decoder(PeerMessage)
 
 
 def encode(message: PeerMessage) -> bytes:
-    """The payload that heartbeat carries."""
+    """Encode a message as a payload for the cluster stack."""
     return _encoder.encode(message)
 
 
 def decode(payload: bytes) -> PeerMessage:
-    """Read a payload; raises PeerMessageError."""
+    """Decode a payload, or raise `PeerMessageError`."""
     try:
         return _decode(payload)
     except msgspec.MsgspecError as error:

@@ -1,2 +1,1 @@
-"""This node as one of the cluster's: election, join, its executor, its fencer, and leaving in good order. Pure
-cores."""
+"""The sans-I/O components that run on every member: election, join, executor, fencer and remote node connections."""

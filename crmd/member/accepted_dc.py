@@ -1,4 +1,4 @@
-"""Which DC a member takes: at most one for each (view, round), the latest. What another one sends is refused."""
+"""Ensures that a member accepts only the newest DC, and at most one DC per view and election round."""
 
 from __future__ import annotations
 
@@ -8,28 +8,28 @@ from crmd.peer_messages import NO_TERM, Term
 
 
 class OfferVerdict(Enum):
-    """What a member makes of an offer."""
+    """A member's decision about a join offer."""
 
     ACCEPT = "accept"
-    """It is from the latest DC."""
+    """The offer has a newer term than any accepted before."""
     AGAIN = "again"
-    """It is from the DC that was accepted before: tell the state again."""
+    """The offer is from the current DC, so the member reports its state again."""
     REFUSE = "refuse"
-    """It is from a DC of an earlier round, or from a second one of the same round."""
+    """The offer is from an earlier round, or from a second DC in the same round."""
 
 
 class AcceptedDc:
-    """Which DC this node obeys. Invariant: in one (view, round) at most one DC is ever accepted."""
+    """The DC that this node has accepted. Invariant: at most one DC is ever accepted per view and round."""
 
     def __init__(self) -> None:
         self.term: Term = NO_TERM
-        """The accepted DC's term; NO_TERM: nobody."""
+        """The accepted DC's term, or `NO_TERM`."""
         self.serving = False
-        """Whether the join is complete, so that orders may be taken."""
+        """Whether the join is complete, so that action requests are accepted."""
         self._newest: Term = NO_TERM
 
     def offered(self, term: Term) -> OfferVerdict:
-        """Judge an offer; what is accepted holds from now on."""
+        """Accept or refuse a join offer. An accepted term replaces the current one."""
         if self.term == term:
             self.serving = False
             return OfferVerdict.AGAIN
@@ -40,11 +40,11 @@ class AcceptedDc:
         return OfferVerdict.ACCEPT
 
     def obeys(self, term: Term) -> bool:
-        """Whether an order of this term is to be carried out."""
+        """Return whether action requests from this term are accepted."""
         return self.serving and term == self.term
 
     def forget(self) -> None:
-        """Obey nobody until the next offer. What was accepted once stays the lower bound for what comes."""
+        """Drop the current DC. Future offers must still be newer than every term accepted so far."""
         self.term = NO_TERM
         self.serving = False
 

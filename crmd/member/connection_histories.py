@@ -1,6 +1,7 @@
-"""What this controller has done for connections to remote machines: the history that an executor keeps of others.
+"""The operation history of the remote node connections that this controller runs in place of the executor.
 
-It ends with the controller, as the links do. The next one's probes find nothing, and the connections are made anew.
+Like the links, the history is lost when the controller exits. The next controller's probes find the connections
+stopped, and they are started again.
 """
 
 from __future__ import annotations
@@ -13,19 +14,19 @@ from lrmd.actions import CHANGES_STATE, is_expected
 from lrmd.messages import AgentTraits, Finished, OcfExit, Operation, OperationStatus, ResourceState
 
 FIRST_CALL = 1_000_000_000
-"""Far above the executor's: the DC's word that a result is recorded names only its call."""
+"""The first call ID. It is far above the executor's IDs, because acknowledgements do not name the resource."""
 _TRAITS = AgentTraits(restart_parameters=("addr", "port", "server"))
 
 
 class ConnectionHistories:
-    """Makes the results, has them recorded, and keeps the last one of each kind for a join."""
+    """Creates the results of connection operations, and keeps the latest of each kind for the next join."""
 
     def __init__(self, cib: CibView, recorder: Recorder) -> None:
         self._cib = cib
         self._recorder = recorder
         self._call = FIRST_CALL
         self._kept: dict[str, dict[tuple[str, int, bool], Finished]] = {}
-        """By resource, then by action, interval, and whether it went as expected."""
+        """The latest results by resource, then by action, interval and whether the result was expected."""
 
     def __contains__(self, resource: str) -> bool:
         return resource in self._kept
@@ -39,7 +40,7 @@ class ConnectionHistories:
         reason: str = "",
         took_ms: int = 0,
     ) -> None:
-        """An operation has its result. After UNKNOWN the history is gone, and the connection is probed."""
+        """Record an operation's result. The code UNKNOWN erases the history, so that the connection is probed."""
         self._call += 1
         wall = self._cib.wall
         status = OperationStatus.ERROR if code in (OcfExit.GENERIC, OcfExit.UNKNOWN) else OperationStatus.DONE
@@ -59,21 +60,21 @@ class ConnectionHistories:
         self._recorder.keep(result, now)
 
     def monitor(self, resource: str) -> Operation | None:
-        """The recurring operation that expects the connection to stand, if there is one."""
+        """Return the recurring monitor that expects the connection to be running, if any."""
         results = (each for (_, interval, good), each in self._kept.get(resource, {}).items() if interval and good)
         return next((each.operation for each in results if each.succeeded), None)
 
     def cancel(self, resource: str, action: str, interval_ms: int) -> None:
-        """A recurring operation is over."""
+        """Remove the results of a cancelled recurring operation."""
         for good in (True, False):
             self._kept.get(resource, {}).pop((action, interval_ms, good), None)
 
     def forget(self, resource: str) -> None:
-        """Drop the history of one."""
+        """Erase the history of one connection."""
         self._kept.pop(resource, None)
 
     def states(self) -> tuple[ResourceState, ...]:
-        """All, as an executor tells them."""
+        """Return the state of all connections in the format of the executor's resource table."""
         return tuple(
             ResourceState(name, CONNECTION, tuple(kept.values()), (), (), unknown=False)
             for name, kept in self._kept.items()

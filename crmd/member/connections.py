@@ -1,8 +1,9 @@
-"""The connections to remote machines that this member holds: resources that the controller runs itself.
+"""Runs this member's connection resources for remote nodes, which the controller implements without an agent.
 
-A connection outlives its link. While there is none the machine is *sought*, by this member and, at its request, by all
-others. Only when nobody has reached it is that a failure, which has the machine fenced. Any other end is a result that
-is not known, after which the connection is probed and made anew (docs/design/membership.md).
+A connection outlives its TLS link. While it has no link, a *search* is in progress: this member retries, and asks the
+other members to probe the node. The connection fails, which leads to fencing, only if no member reaches the node. If it
+ends for any other reason, the result is "unknown", and the connection is probed and started again. See
+docs/design/membership.md.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ SEARCH_TIMER = Timer(Whose.REMOTE, "search")
 BEATS_OF_SILENCE = 4
 BEAT_MAX_MS = 2000
 LOST_KEY = "0:0:0:connection-lost"
-"""The transition key of a loss that no monitor stands for."""
+"""The transition key for a connection loss that is not reported as a monitor result."""
 
 
 @dataclass(slots=True)
@@ -67,33 +68,33 @@ class _Search:
     until: int
     for_ms: int
     ask_others_at: int = 0
-    """From when on no answer is a reason to ask the others."""
+    """When to ask the other members to probe the node if it has not answered."""
     asked: bool = False
     """Whether the DC was asked to have the other members try too."""
     passed_on: bool = False
-    """Whether it has done so. One that stands still has not, and the others' silence then says nothing."""
+    """Whether the DC has relayed that request. Until it has, the other members' silence proves nothing."""
     reached_by: dict[str, None] = field(default_factory=dict)
     owned: str = ""
-    """What the machine said to the last claim that it answered."""
+    """The reason that the remote node gave for rejecting the last claim."""
 
 
 @dataclass(slots=True)
 class _Connection:
     operation: Operation
-    """The one that made it."""
+    """The operation that started the connection."""
     address: MachineAddress
     dialer: Dialer
     search: _Search | None = None
     starting: bool = True
-    """That operation has no result yet."""
+    """Whether the starting operation is still in flight."""
     handed_over: bool = False
-    """Another member is to take it: the link's end is no loss."""
+    """Whether the connection is migrating to another member, so that the end of the link is expected."""
     silent_ms: int = 0
-    """Counted in beats, so that a pause of this controller is not held against the machine."""
+    """The time since the last message. It is counted in keepalives, so a local stall is not blamed on the node."""
 
 
 class Connections:
-    """Invariant: each connection that is held and is no bundle's has a link that stands, or a search."""
+    """This member's remote node connections. Each one, except a bundle's, has either a link or a search in progress."""
 
     def __init__(
         self,
@@ -105,7 +106,10 @@ class Connections:
         numbers: Iterator[int],
         serves: Callable[[], bool],
     ) -> None:
-        """`numbers` gives those of links; `serves` tells whether this node serves a DC that knows remote nodes."""
+        """Create the component.
+
+        `numbers` yields link IDs, and `serves` returns whether the DC supports remote nodes.
+        """
         self._outbox = outbox
         self._me = me
         self._cib = cib
@@ -115,21 +119,21 @@ class Connections:
         self.histories = ConnectionHistories(cib, recorder)
         self._held: dict[str, _Connection] = {}
         self._bundles: set[str] = set()
-        """Only asked, never iterated."""
+        """The running bundle connections. The set is never iterated, so its order cannot affect behaviour."""
         self._beating = False
 
-    # what the DC is told in a join
+    # State for the join request
 
     def names(self) -> tuple[str, ...]:
-        """The machines of which the DC will hear from this member."""
+        """Return the remote nodes that this member is connected or connecting to."""
         return tuple(self._held)
 
     def in_flight(self) -> tuple[Operation, ...]:
-        """The operations without a result."""
+        """Return the connection operations that have no result yet."""
         return tuple(each.operation for each in self._held.values() if each.starting)
 
     def joined(self, now: Milliseconds) -> None:
-        """This node serves a DC, perhaps another: it has to know each machine's state, and other members may help."""
+        """After joining a DC, request each connected node's state and extend the searches that are in progress."""
         for connection in self._held.values():
             if (search := connection.search) is not None:
                 search.until, search.asked = max(search.until, now + min(search.for_ms, self._silence_ms)), False
@@ -138,14 +142,14 @@ class Connections:
                 connection.dialer.send(TellState())
         self.go_on(now)
 
-    # orders
+    # Action requests
 
     def takes(self, order: Order | CancelOrder | ForgetOrder) -> bool:
-        """Whether an order is about a connection."""
+        """Return whether an action request concerns a connection resource."""
         return order.operation.agent == CONNECTION if isinstance(order, Order) else order.resource in self.histories
 
     def order(self, order: Order | CancelOrder | ForgetOrder, now: Milliseconds) -> None:
-        """Do what the DC orders of a connection."""
+        """Execute the DC's action request for a connection resource."""
         match order:
             case Order(operation=operation) if operation.action in NOT_KEPT:
                 self._outbox.put(TellDc(OrderDone(operation.transition_key, "done")))
@@ -182,9 +186,9 @@ class Connections:
         self.histories.ended(operation, OcfExit.OK if stands or action != "monitor" else OcfExit.NOT_RUNNING, now)
 
     def _is_hosted(self, probe: Operation) -> bool:
-        """Whether a bundle's node was up here before this controller, or its container was found running here.
+        """Return whether a bundle node is recorded as up on this member, or a probe found its container running here.
 
-        Its connection needs no link, and in maintenance nobody would start it again.
+        Its connection needs no link, so it is reported as running. In maintenance mode nothing would start it again.
         """
         state, container = state_of(self._cib, probe.resource), probe.meta["CRM_meta_container"]
         if state.in_ccm and state.host:
@@ -195,7 +199,11 @@ class Connections:
         return is_found and probe.meta[BUNDLE_HOST] == self._me
 
     def _connect(self, operation: Operation, now: Milliseconds) -> None:
-        """One that is booting has the operation's time. One that was up a moment ago answers soon or never."""
+        """Start connecting to a remote node.
+
+        A node that may be booting gets the operation's full timeout. A node that was just up gets the shorter link
+        timeout.
+        """
         name = operation.resource
         if name in self._held:
             self._held[name].dialer.close()
@@ -222,7 +230,7 @@ class Connections:
         return News.RELEASED if is_owner else News.GIVEN_UP
 
     def pass_on(self, order: ToRemote) -> None:
-        """The DC says something to a machine. Without a link it is lost, which the DC hears by Sought."""
+        """Relay a message from the DC to a remote node. Without a link it is dropped, as `Sought` has warned the DC."""
         connection = self._held.get(order.node)
         if connection is not None and connection.search is None:
             connection.dialer.send(Ordered(order.join, order.message))
@@ -230,7 +238,7 @@ class Connections:
     # links
 
     def heard(self, event: FromLink | LinkEnded, now: Milliseconds) -> None:
-        """Something came over a link, or it ended."""
+        """Handle a message from a remote node, or the end of its link."""
         name = event.link.node
         connection = self._held.get(name)
         if connection is None or connection.dialer.link != event.link:
@@ -265,9 +273,10 @@ class Connections:
             self._outbox.timer(LINK_BEAT_TIMER, now + self._beat_ms)
 
     def _wait_for_the_rest(self, now: Milliseconds) -> None:
-        """Many are made one after the other. While that goes on, the last ones are not silent: it is not their turn.
+        """Extend the deadlines of the other starting connections after one has succeeded.
 
-        The others' pings would only add to the work, and on a busy member the machines would be fenced.
+        With many connections, the later ones are only waiting for their turn. Probes by other members would add load,
+        and a busy member would get healthy nodes fenced.
         """
         for each in self._held.values():
             if (search := each.search) is not None and each.starting and not (each.dialer.trouble or search.asked):
@@ -291,7 +300,7 @@ class Connections:
         if connection.handed_over:
             self._let_go(name)
         elif connection.starting and search is not None:
-            # The owner may have died a moment ago, and not be missed there yet.
+            # Keep trying: the owner may just have died, and the remote node may not have noticed yet.
             search.owned, search.until = reason, min(search.until, now + self._silence_ms)
             connection.dialer.failed(reason, now)
             self.go_on(now)
@@ -312,7 +321,7 @@ class Connections:
     # searches
 
     def reached(self, member: str, name: str, now: Milliseconds) -> None:
-        """Another member has reached a machine: this one has a little longer, as that may just have come up."""
+        """Record that another member reached the node, and keep trying briefly in case the node has just come up."""
         connection = self._held.get(name)
         if connection is not None and (search := connection.search) is not None and member != self._me:
             if not search.reached_by:
@@ -321,13 +330,13 @@ class Connections:
             self.go_on(now)
 
     def passed_on(self, name: str, now: Milliseconds) -> None:
-        """The DC has asked the other members to try; if that is late, they still get a moment."""
+        """Record that the DC has asked the other members to probe the node, and allow them time to do so."""
         connection = self._held.get(name)
         if connection is not None and (search := connection.search) is not None and search.asked:
             search.passed_on, search.until = True, max(search.until, now + self._beat_ms)
 
     def go_on(self, now: Milliseconds) -> None:
-        """Do what is due in each search; SEARCH_TIMER says when."""
+        """Advance each search by retrying, asking other members or giving up, and set `SEARCH_TIMER`."""
         due = []
         for name, connection in list(self._held.items()):
             if (search := connection.search) is None:
@@ -369,7 +378,7 @@ class Connections:
             self._end(name, News.UNREACHED, why, now)
 
     def _end(self, name: str, news: News, reason: str, now: Milliseconds, reached_by: tuple[str, ...] = ()) -> None:
-        """The connection is over, and nobody has ordered that."""
+        """Close a connection that ended without a stop request, and record the result."""
         connection = self._held.pop(name)
         connection.dialer.close()
         failed, operation = news is News.UNREACHED, connection.operation
@@ -381,10 +390,10 @@ class Connections:
         self._outbox.note("warning", "remote.lost", f"no connection to {name}: {reason}", node=name)
         self.histories.ended(operation, code, now, Told(news, reached_by), reason, took_ms)
 
-    # signs of life
+    # Keepalives
 
     def beat(self, now: Milliseconds) -> None:
-        """LINK_BEAT_TIMER fired."""
+        """Send a keepalive on each link, and drop the links that have been silent for too long."""
         linked = [each for each in self._held.values() if each.search is None]
         for connection in linked:
             if connection.silent_ms >= self._silence_ms:

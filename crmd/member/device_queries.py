@@ -1,4 +1,4 @@
-"""Runs the device queries of this node's tools through lrmd."""
+"""Runs local clients' queries of fence devices through lrmd."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class DeviceQueries:
             self._run(entry, entry.query.begin(now))
 
     def ran(self, answer: Ran, now: Milliseconds) -> bool:
-        """Take the result of an agent call. Return False if it belongs to no query."""
+        """Handle the result of an agent call. Return False if it belongs to no query."""
         for entry in self._open:
             if (event := entry.agents.ran(answer, self._cib.wall)) is not None:
                 del entry.running[answer.request]

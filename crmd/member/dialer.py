@@ -1,4 +1,4 @@
-"""Attempts to reach a remote machine, one at a time, with growing pauses."""
+"""Makes connection attempts to a remote node, one at a time, with exponential backoff."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ LONGEST_PAUSE_MS = 1000
 
 
 class Dialer:
-    """Owns at most one link to one machine."""
+    """Opens and retries the link to one remote node. It has at most one link at a time."""
 
     def __init__(self, outbox: Outbox[Never], numbers: Iterator[int], node: str, address: MachineAddress) -> None:
-        """`numbers` gives those of links, each once."""
+        """Create the dialer. `numbers` yields unique link IDs."""
         self._outbox = outbox
         self._numbers = numbers
         self._node = node
@@ -27,12 +27,12 @@ class Dialer:
         self._pause_ms = FIRST_PAUSE_MS
         self.link: Link | None = None
         self.due = Milliseconds(0)
-        """When the next attempt begins; one that is not answered by then is given up."""
+        """When the next attempt is due. An attempt that is still unanswered by then is abandoned."""
         self.trouble = ""
-        """Why the last one failed."""
+        """The reason why the last attempt failed."""
 
     def attempt(self, first: MemberToMachine, until: int) -> None:
-        """Make a link, and say this first."""
+        """Open a new link and send `first` on it. The attempt times out at `until`."""
         if self.link is not None:
             self.trouble = ""
         self.close()
@@ -41,32 +41,32 @@ class Dialer:
         self.send(first)
 
     def wait_until(self, until: int) -> None:
-        """Give the attempt that is under way more time."""
+        """Extend the deadline of the current attempt."""
         if self.link is not None:
             self.due = Milliseconds(until)
 
     def send(self, message: MemberToMachine) -> None:
-        """Say something, where there is a link."""
+        """Send a message, or drop it if there is no link."""
         if self.link is not None:
             self._outbox.put(OverLink(self.link, message))
 
     def failed(self, trouble: str, now: Milliseconds) -> None:
-        """The attempt has come to nothing."""
+        """Close a failed attempt and schedule the next one after the backoff."""
         self.close()
         self.trouble, self.due = trouble, Milliseconds(now + self._pause_ms)
         self._pause_ms = min(2 * self._pause_ms, LONGEST_PAUSE_MS)
 
     def begin_anew(self, now: Milliseconds) -> None:
-        """A link that stood is lost: the next attempt is due at once."""
+        """Close a lost link and reset the backoff, so that the next attempt is due immediately."""
         self.close()
         self.trouble, self.due, self._pause_ms = "", now, FIRST_PAUSE_MS
 
     def close(self) -> None:
-        """End the link; what was said still goes out."""
+        """Close the link after sending any queued messages."""
         if self.link is not None:
             self._outbox.put(CloseLink(self.link))
             self.link = None
 
     def why_not(self) -> str:
-        """For people: what stands in the way."""
+        """Return an error message with the node's address and the last failure."""
         return f"{self._address.host} port {self._address.port}: {self.trouble or 'no answer'}"

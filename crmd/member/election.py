@@ -1,15 +1,16 @@
-"""Who is DC of a view: each member whose controller runs votes once in a round, and a collector counts.
+"""Elects the DC of a view. Each running controller votes once per round, and a collector counts the votes.
 
-The rules (docs/design/election.md has the argument):
+See docs/design/election.md for the safety argument.
 
-- The acting DC stays where there is one; otherwise the controller that has run longest wins, then the lowest name.
-  While remote nodes are in use, all who know of it go ahead of the others.
-- The collector is the first member whose controller runs. It calls for the votes and tells the voters who won. When it
-  is silent for a bound the next one is tried; after two, and in a small view at once, all vote to all and each counts.
-- Silent members are waited for up to a bound, and longer while the votes are those of a minority.
-- So two members may name different winners. That is why a winner only offers, and why each member accepts one DC for
-  each round (`crmd.member.accepted_dc`).
-- A vote of a later round takes whoever sees it into that round.
+- The acting DC wins if there is one, then the controller with the longest uptime, then the lowest name. While remote
+  nodes are in use, members that are aware of them outrank all others.
+- The collector is the first member with a running controller. It requests the votes and announces the winner. If it
+  does not respond, the next member is tried. After two collectors, or at once in a small cluster, every member
+  broadcasts its vote and counts for itself.
+- Missing votes are awaited until a timeout, which is longer while only a minority has voted.
+- Members can therefore disagree about the winner. This is safe because a winner only sends offers, and each member
+  accepts at most one DC per round (`crmd.member.accepted_dc`).
+- A member that receives a vote for a later round enters that round.
 """
 
 from __future__ import annotations
@@ -26,48 +27,48 @@ from crmd.timers import Timer, Whose
 from ipc.units import Milliseconds
 
 VOTE_TIMER = Timer(Whose.ELECTION, "votes")
-"""Fires when the silent members have been waited for long enough."""
+"""The timeout for missing votes or an unresponsive collector."""
 
 ALL = ""
-"""In place of a collector's name."""
+"""The collector name that means that votes are broadcast and each member counts for itself."""
 ALL_TO_ALL_MAX = 5
-"""Up to so many members need no collector: they send hardly more messages without, and wait for one less."""
+"""The largest view that votes without a collector, which costs few extra messages and saves one message delay."""
 COLLECTORS = 2
 MINUTE_MS = 60_000
 AHEAD = 1_000_000
-"""More members than any DC leads."""
+"""A ranking bonus that exceeds the number of members of any cluster."""
 
 
 class Candidacy(msgspec.Struct, frozen=True):
-    """What speaks for this node in an election."""
+    """The facts by which this node is ranked in an election."""
 
     is_dc: bool
     served: int
-    """Members that it leads, itself included; 0 if it is no DC."""
+    """The number of members that this DC leads, including itself, or 0 if it is not DC."""
 
 
 class RoundBegan(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this round begins; whoever was DC in an earlier one is not any more."""
+    """Effect: a new election round has begun, which ends the term of any earlier DC."""
 
     round: int
     reason: str
 
 
 class WonElection(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this node is to be DC."""
+    """Effect: this node won the election."""
 
     round: int
 
 
 class LostElection(msgspec.Struct, frozen=True, tag=True):
-    """Effect: `winner` is to be DC."""
+    """Effect: another node won the election."""
 
     round: int
     winner: str
 
 
 class VotedLate(msgspec.Struct, frozen=True, tag=True):
-    """Effect: a member voted in a round that is over: its controller is new, it should be offered to join."""
+    """Effect: a member voted after the round had ended, so its controller may be new and need a join offer."""
 
     node: str
     incarnation: int
@@ -77,31 +78,31 @@ ElectionEffect = RoundBegan | WonElection | LostElection | VotedLate
 
 
 def rank(name: str, vote: Vote) -> tuple[bool, int, int, str]:
-    """The order of candidates; the smallest wins."""
+    """Return a candidate's sort key. The smallest key wins."""
     return (not vote.is_dc, -vote.served, -vote.uptime_minutes, name)
 
 
 @dataclass(slots=True)
 class _Count:
-    """One round, as far as it has come here."""
+    """This node's state for one election round."""
 
     began: Milliseconds
     grew_at: Milliseconds
-    """When the last vote came."""
+    """When the last new vote arrived."""
     votes: dict[str, Vote]
     collectors: list[str]
-    """Those that this node has not tried yet."""
+    """The collectors that this node has not tried yet."""
     collector: str = ALL
-    """Who counts for this node."""
+    """The member that currently counts votes for this node."""
     told: set[str] = field(default_factory=set)
-    """Who was sent this node's vote."""
+    """The members to which this node has sent its vote."""
     passed_over: set[str] = field(default_factory=set)
-    """Collectors that said nothing."""
+    """The collectors that did not respond."""
     overdue: tuple[str, ...] = ()
 
 
 class Election:
-    """The election of one node's controller. Within a view the round only grows."""
+    """One controller's part in DC elections. The round number only increases within a view."""
 
     def __init__(
         self, outbox: Outbox[ElectionEffect], me: str, incarnation: int, started: Milliseconds, vote_bound_ms: int
@@ -116,53 +117,59 @@ class Election:
         self._up: dict[str, bool] = {}
         self._round = 0
         self._count: _Count | None = None
-        """Of the newest round, until it has a winner here."""
+        """The state of the current round, or None once its winner is known."""
         self.standing = Candidacy(is_dc=False, served=0)
-        """Kept up to date by the aggregate; read when a round begins."""
+        """This node's candidacy, which the controller updates and each new round reads."""
         self.goes_ahead: Callable[[], bool] = lambda: False
-        """Whether no released member may win. Those count too, so the vote says it in their terms."""
+        """Returns whether this node must outrank older releases.
+
+        The vote encodes that in fields that they understand.
+        """
         self.comes_late = False
-        """The next view is older than this controller: all have to hear of it, for its election may be over."""
+        """Whether this controller started within an existing view.
+
+        It broadcasts its vote, as the election may be over.
+        """
 
     @property
     def round(self) -> int:
-        """The newest round of this view that this node takes part in; 0 in no view."""
+        """The current election round, or 0 outside a view."""
         return self._round
 
     @property
     def over(self) -> bool:
-        """Whether the newest round has a winner here."""
+        """Whether this node knows the winner of the current round."""
         return self._count is None
 
     @property
     def waits_for(self) -> tuple[str, ...]:
-        """Whose votes are overdue, as far as this node knows."""
+        """The members whose votes are known to be overdue."""
         return self._count.overdue if self._count is not None else ()
 
     def view(self, number: int, members: tuple[str, ...], up: dict[str, bool], now: Milliseconds) -> None:
-        """A view was installed: its first round begins. `up` says for each member whether its controller is there."""
+        """Start round 1 for a new view. `up` indicates which members have a running controller."""
         self._view, self._members, self._up = number, members, dict(up)
         self._decide(self._begin(1, "view", now))
 
     def leave(self) -> None:
-        """There is no view any more."""
+        """Abandon the election because this node has left its view."""
         self._view, self._round, self._members = 0, 0, ()
         self._end()
 
     def next_round(self, reason: str, now: Milliseconds, beyond: int = 0) -> None:
-        """Begin a new round, later than `beyond` too: the DC died or is silent, or two claim to be it."""
+        """Start a new round, numbered higher than both the current round and `beyond`."""
         if self._view:
             self._decide(self._begin(max(self._round, beyond) + 1, reason, now))
 
     def accept(self, round_: int, now: Milliseconds) -> None:
-        """A DC of this round was accepted, so no winner is looked for any more; a later round is entered silently."""
+        """End the election because a DC of this round made an offer. A later round is entered without voting."""
         if round_ > self._round:
             self._round = round_
             self._outbox.put(RoundBegan(round_, "offer of a later round"))
         self._end()
 
     def peer(self, node: str, up: bool, now: Milliseconds) -> None:
-        """A member's controller went away or came back."""
+        """Update the election after a member's controller stopped or started."""
         self._up[node] = up
         if (count := self._count) is None:
             return
@@ -174,7 +181,7 @@ class Election:
         self._decide(count)
 
     def received(self, sender: str, vote: Vote, now: Milliseconds) -> None:
-        """A member voted, calls for votes, or says who won."""
+        """Handle a vote, a collector's request for votes, or a collector's result."""
         if vote.view != self._view or sender not in self._members:
             return
         self._up[sender] = True
@@ -183,10 +190,10 @@ class Election:
             count = self._begin(vote.round, f"vote of {sender}", now)
         elif count is None:
             if not vote.winner:
-                self._outbox.put(VotedLate(sender, vote.incarnation))  # it is offered to join by whoever is DC
+                self._outbox.put(VotedLate(sender, vote.incarnation))  # The DC sends it a join offer.
             return
         elif vote.round < self._round:
-            # It is behind (its controller is new): our vote takes it into this round.
+            # The sender's controller is new and behind. This vote moves it into the current round.
             self._outbox.say(sender, self._vote(count))
             return
         if vote.winner:
@@ -199,7 +206,7 @@ class Election:
         self._decide(count)
 
     def expired(self, now: Milliseconds) -> None:
-        """VOTE_TIMER fired: give up on a silent collector, or go on with the votes that came if they are enough."""
+        """Handle the vote timeout: try the next collector, keep waiting, or elect with the votes received."""
         if (count := self._count) is None:
             return
         if count.collector not in (ALL, self._me):
@@ -214,7 +221,7 @@ class Election:
         self._outbox.note("warning", "election.silent", text, view=self._view, round=self._round)
         self._elect(count)
 
-    # where this node's vote goes
+    # Sending votes
 
     def _begin(self, round_: int, reason: str, now: Milliseconds) -> _Count:
         # Read before RoundBegan makes the controller resign.
@@ -230,7 +237,7 @@ class Election:
         return count
 
     def _pass_on(self, count: _Count, now: Milliseconds) -> None:
-        """Vote to the next collector; after the last one, to all."""
+        """Send the vote to the next collector, or broadcast it if none is left."""
         if count.collector and count.collector not in count.votes:
             count.passed_over.add(count.collector)
             count.overdue = (count.collector,)
@@ -242,7 +249,7 @@ class Election:
         to_all = collector in (ALL, self._me)
         count.told.update(self._members if to_all else (collector,))
         self._outbox.say(ALL if to_all else collector, self._vote(count))
-        # A collector has to be heard again before the others give up on it.
+        # A collector must repeat its request before the other members time out.
         self._outbox.timer(VOTE_TIMER, now + self._vote_bound_ms // (2 if collector == self._me else 1))
 
     def _vote(self, count: _Count) -> Vote:
@@ -250,12 +257,12 @@ class Election:
         return replace(count.votes[self._me], collector=count.collector, awaited=awaited)
 
     def _answer(self, count: _Count, sender: str, vote: Vote, now: Milliseconds) -> None:
-        """Whoever counts gets this node's vote, whether or not this node would have chosen it for that."""
+        """Send this node's vote to any member that is counting, even if it is not this node's collector."""
         follows = count.collector not in (ALL, self._me)
         if follows and vote.collector == self._me:
             self._vote_to(count, self._me, now)
         elif follows and vote.collector == ALL and sender == count.collector:
-            self._vote_to(count, ALL, now)  # it counts for itself alone, as a released member does
+            self._vote_to(count, ALL, now)  # The sender counts only for itself, as older releases do.
         elif follows and vote.collector == sender:
             count.overdue = vote.awaited
             self._outbox.timer(VOTE_TIMER, now + self._vote_bound_ms)
@@ -275,12 +282,16 @@ class Election:
         return [name for name in self._running() if name not in count.votes]
 
     def _decide(self, count: _Count) -> None:
-        """Elect if all votes are in, but for those of collectors that were waited for in vain."""
+        """Elect a winner if all votes have arrived, except those of collectors that already timed out."""
         if count.passed_over.issuperset(self._missing(count)):
             self._elect(count)
 
     def _may_do_without(self, count: _Count, silent: list[str], now: Milliseconds) -> bool:
-        """The bound counts silence, not the time that many votes take. A minority would be one DC among many."""
+        """Return whether the election may end without the missing votes.
+
+        The wait continues while votes still arrive. A minority waits longer, because it could elect one of several
+        rival DCs.
+        """
         if now >= count.began + self._vote_bound_ms + len(self._members) * self._vote_bound_ms // 4:
             return True
         is_quiet = now >= max(count.began + self._vote_bound_ms, count.grew_at + self._vote_bound_ms // 2)
@@ -295,7 +306,7 @@ class Election:
 
     def _elect(self, count: _Count) -> None:
         winner = min(count.votes, key=lambda name: rank(name, count.votes[name]))
-        # Who votes to all counts for itself, and may be of a release that knows no results.
+        # Members that broadcast count for themselves, and may run a release that does not understand results.
         followers = tuple(name for name, vote in count.votes.items() if name != self._me and vote.collector != ALL)
         if count.collector == self._me and followers:
             self._outbox.put(Say(followers, replace(self._vote(count), winner=winner, awaited=())))

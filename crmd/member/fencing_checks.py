@@ -1,4 +1,4 @@
-"""Tests of the fencing devices from this node: who wants to know, what runs, and what came of the last one."""
+"""Tests the fence devices from this node on request, and remembers the last result."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ from stonith.messages import DeviceAnswer
 
 
 class FencingChecks:
-    """Owns the test that is going on, if any, and the answers of the last one.
+    """Runs one fence device test at a time, and answers each request exactly once.
 
-    Invariant: each request is answered once. A real fencing goes first: most devices take one session at a time.
+    Real fencing takes priority, because most devices allow only one session at a time.
     """
 
     def __init__(
@@ -40,12 +40,12 @@ class FencingChecks:
         self._open_orders = open_orders
         self._checkup: Checkup | None = None
         self._devices: tuple[Device, ...] = ()
-        """Those that are being tested, or were last."""
+        """The devices in the current or most recent test."""
         self._nodes: frozenset[str] = frozenset()
         """The nodes that were configured when that test began."""
         self._agents = AgentRuns()
         self._waiting: list[tuple[str, int]] = []
-        """Members that wait for the outcome, each with its number of the request."""
+        """The member and request number of each request that is waiting for the test."""
         self._answers: tuple[DeviceAnswer, ...] = ()
         self._checked_at = 0
         self._connected = False
@@ -53,7 +53,7 @@ class FencingChecks:
     def asked(
         self, sender: str, number: int, request: CheckFencing, resets: tuple[str, ...], now: Milliseconds
     ) -> None:
-        """A member wants to know; `resets` are the nodes that are being fenced."""
+        """Start or join a test for a member, or send it the last result. `resets` lists the nodes being fenced."""
         if request.last:
             self._outbox.say(sender, ForwardAnswer(number, self._last()))
             return
@@ -66,7 +66,7 @@ class FencingChecks:
             self._begin(now)
 
     def ran(self, answer: Ran, now: Milliseconds) -> bool:
-        """An agent has ended; False if it was not one of these."""
+        """Handle the result of an agent call. Return False if it does not belong to a test."""
         event = self._agents.ran(answer, self._cib.wall)
         if event is None:
             return False
@@ -76,7 +76,7 @@ class FencingChecks:
         return True
 
     def give_way(self, resets: tuple[str, ...]) -> None:
-        """End the test where a node is to be fenced, so that no device is busy with a question."""
+        """Abort the test if any node is being fenced, so that it does not occupy a device."""
         if not resets or not (self._waiting or self._checkup):
             return
         for run in self._checkup.open_runs if self._checkup is not None else ():
@@ -91,11 +91,11 @@ class FencingChecks:
         return self._connected
 
     def executor_connected(self) -> None:
-        """lrmd is there."""
+        """Allow tests to run now that lrmd is connected."""
         self._connected = True
 
     def executor_gone(self) -> None:
-        """lrmd died, and all agents with it."""
+        """Fail the running test, because its agents died with lrmd."""
         self._connected = False
         self._agents.lost()
         if self._waiting:

@@ -1,4 +1,4 @@
-"""This node as a member: whose offer it accepts, what it tells that DC, and which orders it takes."""
+"""The member's side of the join protocol: accepts a DC, reports the node's state and admits its action requests."""
 
 from __future__ import annotations
 
@@ -45,22 +45,22 @@ _SILENT_BEATS = 4
 _RECORDED = tuple(state.value for state in RECORDED)
 
 CLOCKS_APART_S = 5
-"""A difference between a node's clock and the DC's that is worth a warning."""
+"""The clock difference between a node and the DC above which a warning is logged."""
 STATUSES_BELIEVED = 3
-"""So many of the DC's regular messages in a row have to show it."""
+"""The number of consecutive DC status messages that must agree before the clock warning changes."""
 
 
 class LetGo(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this node may leave; the order with this key is answered when it does."""
+    """Effect: this node may shut down. The action request `key` is answered when it leaves."""
 
     dc: str
     key: str
     leave_running: bool
-    """All members know what it means that something is left running."""
+    """Whether all members honour the left-running mark."""
 
 
 class Follower:
-    """Owns this node's obedience. Invariant: an order is carried out only while `serving` its DC's very term."""
+    """Follows the accepted DC. An action request runs only if the join is complete and its term matches exactly."""
 
     def __init__(
         self,
@@ -83,58 +83,58 @@ class Follower:
         self._dc_incarnation = 0
         self._dc_tells_first = False
         self._fencing_told = NO_FENCING
-        """What the DC was told last of this node's fencer."""
+        """The fencer status that was last sent to the DC."""
         self._pending: Offer | None = None
-        """The offer whose answer waits for lrmd's table."""
+        """The join offer that will be answered when lrmd's resource table arrives."""
         self._acknowledged = False
         self.served = NO_TERM
-        """The last term in which this node took orders."""
+        """The last term in which this node accepted action requests."""
         self._served_told_first = NO_TERM
-        """The same, if it was a term of a DC that tells first."""
+        """The same as `served` if that DC set `Offer.tells_first`, and otherwise `NO_TERM`."""
         self.takes_files = False
-        """Whether this node's messaging layer can change its files."""
+        """Whether the local cluster stack supports online changes of ha.cf and authkeys."""
         self.fencing = NO_FENCING
-        """What this node's fencer knows."""
+        """The current status of the local fencer."""
         self.joined_once = False
-        """Whether this controller was in a running cluster since it started."""
+        """Whether this controller has completed a join since it started."""
         self.recorded: tuple[Member, ...] = ()
-        """The members whose state a DC recorded last, while this node served it."""
+        """The members whose state was most recently recorded by a DC that this node followed."""
         self.deaf: tuple[Deaf, ...] = ()
-        """Who did not hear whom, of the nodes that are lost."""
+        """The one-way connectivity failures that explain why nodes were lost."""
         self.private = PrivateAttributes()
         self.dc_keeps_private = False
-        """Whether the DC that this node joined last can keep private attributes."""
+        """Whether the most recently joined DC supports private attributes."""
         self.dc_knows_remotes = False
-        """Whether it knows the messages about remote machines."""
+        """Whether the most recently joined DC supports remote nodes."""
         self.met_quorum = False
-        """Whether this controller took part while there was quorum since it started."""
+        """Whether this controller has been part of a quorate partition since it started."""
         self.status: DcStatus | None = None
-        """What the DC said last."""
+        """The last status received from the DC."""
         self._dc_heard_at = Milliseconds(0)
         self._clocks_apart = False
         self._seen_otherwise = 0
 
     @property
     def term(self) -> Term:
-        """The accepted DC's term; NO_TERM: nobody's."""
+        """The accepted DC's term, or `NO_TERM`."""
         return self._accepted_dc.term
 
     @property
     def serving(self) -> bool:
-        """Whether orders are taken."""
+        """Whether the join is complete, so that action requests are accepted."""
         return self._accepted_dc.serving
 
     @property
     def is_recorded(self) -> bool:
-        """Whether the DC has said that the CIB has what the members told."""
+        """Whether the DC has reported that all members' states are in the CIB."""
         return self.serving and self.status is not None and self.status.fsa_state in _RECORDED
 
     def is_new_controller(self, node: str, incarnation: int) -> bool:
-        """Whether the accepted DC's controller is another one than that which made the offer."""
+        """Return whether `node` is the DC and its controller has restarted since it sent the join offer."""
         return node == self.term.dc and incarnation != self._dc_incarnation
 
     def judge_offer(self, sender: str, offer: Offer) -> OfferVerdict:
-        """Judge an offer; a refused one is answered."""
+        """Accept or refuse a join offer. An outdated offer is answered with `Refuse`."""
         if offer.term.dc != sender:
             return OfferVerdict.REFUSE
         verdict = self._accepted_dc.offered(offer.term)
@@ -146,7 +146,7 @@ class Follower:
         return verdict
 
     def refuse(self, sender: str, term: Term, what: str) -> None:
-        """Tell a DC of the past that it is one."""
+        """Reject a message from an outdated DC, and send it the newest accepted term."""
         newest = self._accepted_dc.newest
         self._outbox.note(
             "warning",
@@ -158,7 +158,7 @@ class Follower:
         self._outbox.say(sender, Refuse(term, newest))
 
     def accept_oneself(self, term: Term) -> bool:
-        """This node is DC itself; False if another DC of that round was accepted."""
+        """Accept this node as DC. Return False if a DC of this or a later round was already accepted."""
         if self._accepted_dc.offered(term) is not OfferVerdict.ACCEPT:
             return False
         self._dc_incarnation, self._dc_tells_first = self._incarnation, True
@@ -166,7 +166,7 @@ class Follower:
         return True
 
     def forget_dc(self) -> None:
-        """Obey nobody."""
+        """Stop following the current DC and cancel any join in progress."""
         self._accepted_dc.forget()
         self._pending, self._acknowledged, self.status = None, False, None
         self._outbox.cancel(OFFER_TIMER, SILENCE_TIMER)
@@ -174,7 +174,7 @@ class Follower:
     # joining
 
     def answer_offer(self, stopping: bool, now: Milliseconds) -> None:
-        """Tell the state, in full after lrmd's table came, or in short where the DC has it."""
+        """Answer a join offer. If the DC does not already have this node's state, first request it from lrmd."""
         offer = self._pending
         assert offer is not None
         self._outbox.cancel(OFFER_TIMER)
@@ -186,25 +186,25 @@ class Follower:
             self._node.greet()
 
     def table_here(self, table: ResourceTable, stopping: bool) -> None:
-        """lrmd said what it has: give the answer that waited for it."""
+        """Send the join request that was waiting for lrmd's resource table."""
         offer, self._pending = self._pending, None
         if offer is not None:
             self._outbox.say(offer.term.dc, self.request(offer.term, table, stopping))
 
     def wait_for_table(self, term: Term) -> None:
-        """As DC of this term: one's own state is asked of lrmd as well."""
+        """Request lrmd's resource table for this node's own join as the DC of `term`."""
         self._pending = Offer(term, self._incarnation, NO_TERM)
         self._node.greet()
 
     def join_again(self) -> None:
-        """Tell the DC all of this node's state once more, because lrmd was replaced; no orders are taken meanwhile."""
+        """Prepare a full rejoin after lrmd restarted. Action requests are rejected until it completes."""
         self._pending = Offer(self.term, self._dc_incarnation, NO_TERM)
         self._acknowledged = False
         self._accepted_dc.serving = False
 
     def request(self, term: Term, table: ResourceTable | None, stopping: bool) -> JoinRequest:
-        """What a DC must know of this node."""
-        # Before that the replica has what the others knew of this node's last life.
+        """Build the join request that reports this node's state to the DC."""
+        # Until this node has been recorded, the CIB holds the attributes of its previous incarnation.
         attributes = self._cib.transient(self._me) if self.recorded else None
         self._fencing_told = self.fencing
         if table is not None:
@@ -230,7 +230,7 @@ class Follower:
         )
 
     def _is_held(self) -> bool:
-        """Whether the last DC gave this node nothing because it was to be reset: then it has no part in that quorum."""
+        """Return whether the last DC held this node back for fencing, so that it was not part of that quorum."""
         row = self._cib.node_row(self._me)
         return row is not None and row.held
 
@@ -238,10 +238,10 @@ class Follower:
         return self._cib.point()
 
     def acknowledged(self, term: Term, private: tuple[PrivateSet, ...] | None = None) -> bool:
-        """The DC took this node in; the replica is to follow it now. False if it is not this node's DC.
+        """Handle the DC's join acknowledgement, and return whether the replica should now follow that DC.
 
-        While another offer of the same DC waits for its answer, this is about an earlier one: the DC will ask for a
-        confirmation again when it has that answer, and only the last confirmation counts there.
+        The acknowledgement is ignored while a newer offer from the same DC is unanswered. The DC sends another one
+        after that answer, and only the last confirmation is valid.
         """
         if term != self.term or self._pending is not None:
             return False
@@ -251,24 +251,24 @@ class Follower:
         return True
 
     def private_changed(self, message: PrivateChanged) -> None:
-        """A DC changed private attributes. Between two DCs the last one is still believed: the next hears of it."""
+        """Apply a DC's private attribute update. Between terms it is still accepted, and is passed to the next DC."""
         if self.term in (message.term, NO_TERM):
             self.private.take(message.sets)
 
     def in_step(self, view: int, round_: int) -> bool:
-        """The replica has the agreed document; whether that completes the join."""
+        """Return whether the replica's synchronisation in this view and round completes the join."""
         if not self._acknowledged or (view, round_) != (self.term.view, self.term.round):
             return False
         self._acknowledged = False
         return True
 
     def serve(self, *, quorate: bool) -> None:
-        """The join is complete; `quorate`: the view has quorum."""
+        """Complete the join: start accepting action requests and confirm that to the DC."""
         self.serve_oneself(quorate=quorate)
         self._outbox.say(self.term.dc, JoinConfirm(self.term))
 
     def serve_oneself(self, *, quorate: bool) -> None:
-        """This node is DC and its state is in the CIB."""
+        """Start accepting action requests without sending a confirmation, as the DC's own node does."""
         self._accepted_dc.serving = True
         self.served = self.term
         self._served_told_first = self.term if self._dc_tells_first else NO_TERM
@@ -276,37 +276,42 @@ class Follower:
         self.quorum_changed(quorate=quorate)
 
     def quorum_changed(self, *, quorate: bool) -> None:
-        """The view has quorum, or has none; it counts while this node takes part."""
+        """Remember that this node has been part of a quorate partition, if it is currently joined."""
         self.met_quorum = self.met_quorum or (quorate and self.serving)
 
     def tell_of_fencing(self, known: FencingHere) -> None:
-        """Tell the DC what this node's fencer knows, where that changed."""
+        """Send the local fencer's status to the DC if it has changed."""
         self.fencing = known
         if self.serving and self.fencing != self._fencing_told:
             self._fencing_told = self.fencing
             self._outbox.say(self.term.dc, Results((), self.fencing))
 
-    # the DC's signs of life
+    # DC liveness
 
     def heard_dc(self, now: Milliseconds) -> None:
-        """The DC is there."""
+        """Restart the timeout for a silent DC."""
         if self.term.dc and self.term.dc != self._me:
             self._outbox.timer(SILENCE_TIMER, now + _SILENT_BEATS * self._beat_ms)
 
     def heard(self, sender: str, now: Milliseconds) -> None:
-        """A member said anything. The DC's regular word may wait behind much else that it has to say."""
+        """Treat any message from the DC as proof of liveness, because its status may be queued behind other
+        messages.
+        """
         if sender == self.term.dc:
             self._dc_heard_at = now
 
     def is_dc_silent(self, now: Milliseconds) -> bool:
-        """SILENCE_TIMER fired: whether the DC has said nothing else lately either. Otherwise it is set again."""
+        """Return whether the DC has sent no message recently, after `SILENCE_TIMER` expired.
+
+        Otherwise restart the timer.
+        """
         if now >= self._dc_heard_at + _SILENT_BEATS * self._beat_ms // 2:
             return True
         self.heard_dc(self._dc_heard_at)
         return False
 
     def dc_status(self, sender: str, status: DcStatus, now: Milliseconds) -> bool:
-        """The DC told its state; False if it is not this node's DC."""
+        """Store a DC's status message. Return False if it is not from the accepted DC."""
         if status.term != self.term or sender != self.term.dc:
             return False
         self.status = status
@@ -316,9 +321,9 @@ class Follower:
         return True
 
     def _compare_clocks(self, ahead_s: int) -> None:
-        """A failure's age is the DC's clock minus that of the node where it happened (`last-rc-change`)."""
+        """Warn about clock skew against the DC, which computes the age of a failure from this node's timestamp."""
         apart = abs(ahead_s) > CLOCKS_APART_S
-        # One alone may have waited somewhere.
+        # A single message may simply have been delayed.
         self._seen_otherwise = self._seen_otherwise + 1 if apart != self._clocks_apart else 0
         if self._seen_otherwise < STATUSES_BELIEVED:
             return
@@ -333,10 +338,10 @@ class Follower:
         else:
             self._outbox.note("notice", "clock.agrees", f"this node's clock and that of the DC {dc} agree again")
 
-    # orders
+    # Action requests
 
     def order(self, sender: str, order: Order | CancelOrder | ForgetOrder | LeaveOrder, now: Milliseconds) -> None:
-        """Carry an order out, if it is one of this node's DC."""
+        """Execute an action request from the accepted DC, or reject it."""
         term = _term_of(order.stamp)
         if sender == term.dc and term == self.term and not self.serving:
             key = order.operation.transition_key if isinstance(order, Order) else order.key

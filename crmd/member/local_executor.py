@@ -1,7 +1,7 @@
-"""This node's executor: what was ordered here, what is active, what has to be recorded.
+"""The controller's interface to the local executor, tracking requests, active resources and unrecorded results.
 
-A result (`lrmd.messages.Finished`) goes from here to the CIB's history as the one value that it is: see
-`crmd.member.recorder` for its way to the DC, `crmd.dc.results` for what it means there.
+`crmd.member.recorder` sends each result (`lrmd.messages.Finished`) unchanged to the DC, where `crmd.dc.results`
+processes it.
 """
 
 from __future__ import annotations
@@ -29,13 +29,13 @@ from lrmd.messages import (
 
 
 class TableHere(msgspec.Struct, frozen=True, tag=True):
-    """Effect: lrmd said all it knows."""
+    """Effect: lrmd reported its full resource table."""
 
     table: ResourceTable
 
 
 class RanHere(msgspec.Struct, frozen=True, tag=True):
-    """Effect: an agent outside any history was run."""
+    """Effect: a one-off agent call, which is not recorded in any history, has finished."""
 
     answer: Ran
 
@@ -44,7 +44,7 @@ NodeEffect = TableHere | RanHere | EverythingStopped
 
 
 class LocalExecutor:
-    """Owns what is in flight, unrecorded and active on this node."""
+    """Tracks this node's operations in flight, unrecorded results and active resources."""
 
     def __init__(self, outbox: Outbox[NodeEffect], node: str, resend_ms: int) -> None:
         self._outbox = outbox
@@ -54,29 +54,32 @@ class LocalExecutor:
         self.active = ActiveResources()
         self.local_stop = LocalStop(outbox, node, self.active, self.open_orders)
         self._for_good: set[str] = set()
-        """Resources that lrmd was told to forget for good."""
+        """The resources that lrmd was asked to stop tracking even if they are active."""
         self.generation = 0
-        """This node's life in its newest view."""
+        """This node's generation in its latest view."""
         self.connected = False
-        """Whether lrmd is there."""
+        """Whether lrmd is connected."""
         self.replaced = False
-        """Whether lrmd died since this controller started: a new one may know less than the CIB says."""
+        """Whether lrmd has died and its successor's state, which may be incomplete, must still be reported."""
 
     # the executor
 
     def executor_connected(self) -> None:
-        """lrmd is there (again)."""
+        """Request the resource table from a newly connected lrmd."""
         self.connected = True
         self.greet()
 
     def greet(self) -> None:
-        """Ask lrmd, if it is there, for all it knows."""
+        """Request lrmd's resource table, if lrmd is connected."""
         if self.connected:
             self.open_orders.greeted()
             self._outbox.put(ToExecutor(Hello(self._node, self.generation)))
 
     def executor_gone(self, *, leaving: bool) -> None:
-        """lrmd died; a new one tells what became of what was in flight. `leaving`: it ended because the node stops."""
+        """Handle lrmd's exit, which is expected if `leaving`.
+
+        Its successor reports the operations that were in flight.
+        """
         self.connected = False
         self.replaced = True
         self.open_orders.executor_gone()
@@ -86,7 +89,7 @@ class LocalExecutor:
             self._outbox.note("warning", "executor.gone", "the local executor died; waiting for the new one")
 
     def from_executor(self, message: ExecutorToController, now: Milliseconds) -> None:
-        """lrmd says something."""
+        """Handle a message from lrmd."""
         match message:
             case Finished():
                 self._finished(message, now)
@@ -116,10 +119,10 @@ class LocalExecutor:
         if ending is Ending.OWN:
             self.local_stop.finished(result)
 
-    # orders
+    # Action requests
 
     def order(self, order: Order | CancelOrder | ForgetOrder) -> None:
-        """Do what the DC orders: run an operation, end a recurring one, or drop a resource's memory."""
+        """Pass the DC's request to lrmd: run an operation, cancel a recurring one, or erase a resource's history."""
         match order:
             case Order():
                 self.active.ordered(order.operation)

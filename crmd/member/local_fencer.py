@@ -1,4 +1,4 @@
-"""The fencer within the controller: its agents are run by lrmd, its messages carried by the members."""
+"""Connects the fencer to the controller, which runs its agents through lrmd and carries its messages."""
 
 from __future__ import annotations
 
@@ -47,31 +47,31 @@ from stonith.messages import CLUSTER, FenceRecord, FencerMessage, ShareRecords
 
 
 class Asked(msgspec.Struct, frozen=True):
-    """Who asked: the DC's transition (its own number), or a tool at node `origin` (the tool's number)."""
+    """The origin of a fencing request: the DC's transition, or a client on node `origin`."""
 
     term: Term
     number: int
     origin: str = ""
     asker: str = ""
-    """Who used the tool; a node of release 0.1 does not say that."""
+    """A description of the client. Nodes of release 0.1 do not send it."""
     why: str = ""
-    """The DC's reason."""
+    """The DC's reason for the fencing."""
 
     @property
     def client(self) -> str:
-        """As the history names it."""
+        """The requester's name in the fencing history."""
         return (self.asker or f"tool on {self.origin}") if self.origin else CLUSTER
 
 
 class FencingOver(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the fencer's word about a request."""
+    """Effect: a fencing request has succeeded or failed."""
 
     asked: Asked
     done: FencingDone
 
 
 class LocalFencer:
-    """Owns the numbers of requests: the fencer answers each exactly once."""
+    """Drives the local fencer and matches each of its results to exactly one request."""
 
     def __init__(self, outbox: Outbox[FencingOver], fencer: Fencer, cib: CibView, open_orders: OpenOrders) -> None:
         self._outbox = outbox
@@ -81,25 +81,25 @@ class LocalFencer:
         self._agents = AgentRuns()
         self._past = FencedPast(fencer.node)
         self.own_end = ""
-        """Who says that this node was fenced, which it was not."""
+        """The report that this node was fenced although it is still running, or empty."""
         self._ended: dict[str, int] = {}
-        """The newest life of each node that this node's fencer knows to be over."""
+        """The latest generation of each node that the local fencer knows to be fenced."""
         self._asked: dict[int, Asked] = {}
         self._last = 0
         self._devices: DevicesChanged | None = None
         self._names: dict[str, str] = {}
-        """Of the configured nodes, by what they are in small letters: people spell them as they like."""
+        """The configured node names by their lower-case form, for case-insensitive lookup."""
         self._own_resets: tuple[OwnReset, ...] = ()
         self._connected = False
         self._waiting: list[RunOnce] = []
-        """Agents to run as soon as lrmd is there: what is sent to nobody is never answered."""
+        """The agent calls that wait for lrmd to connect. If sent earlier, they would never be answered."""
 
     def records(self, target: str) -> tuple[FenceRecord, ...]:
-        """The history, newest first."""
+        """Return the fencing history, newest first."""
         return self._fencer.records(target)
 
     def history(self, request: FenceHistory, user: str, now: Milliseconds) -> FenceRecords | Failed:
-        """The answer to a tool that wants to see the history, or to have it cleaned up."""
+        """Answer a client's request to read or clean up the fencing history."""
         if request.cleanup:
             if not may_change_status(self._cib.document, Subject.of(user), request.target):
                 text = "the access lists do not let you clean up the history of fencing"
@@ -112,7 +112,7 @@ class LocalFencer:
         return Instant(now, WallSeconds(self._cib.wall))
 
     def configure(self, now: Milliseconds) -> bool:
-        """The configuration may have other devices or levels; if it has, what failed is worth a new attempt at once."""
+        """Reload the fence devices and levels from the CIB, and return whether they changed."""
         document = self._cib.document
         self._names = {name.lower(): name for name in (*self._cib.remote_nodes(), *voters(document))}
         options = self._cib.options()
@@ -124,32 +124,38 @@ class LocalFencer:
         return True
 
     def members(self, names: tuple[str, ...], lives: dict[str, int], now: Milliseconds, *, asks: bool) -> None:
-        """Another view; `lives`: in which life each node was last seen; `asks`: all may be asked for the history."""
+        """Pass a new membership to the fencer.
+
+        `lives` holds each node's last known generation. `asks` allows requesting the fencing history from all members.
+        """
         self._past.members_changed({name: lives.get(name, 0) for name in names}, self._instant(now))
         self._give(FencerMembers(names, tuple(lives.items()), asks), now)
 
     def wants_history(self, of: tuple[str, ...], now: Milliseconds) -> None:
-        """Ask these members, unless somebody was asked before."""
+        """Request the fencing history from these members, unless it has already been requested."""
         self._give(HistoryWanted(of), now)
 
     def own_resets(self, nodes: tuple[OwnReset, ...], now: Milliseconds) -> None:
-        """Who resets himself, and since when he is alone."""
+        """Record which nodes self-fence with a watchdog, and since when each has been isolated."""
         self._own_resets = nodes
         self._tell_own_resets(now)
 
     def _tell_own_resets(self, now: Milliseconds) -> None:
-        """Not of nodes that stopped and left services running: their watchdogs are not armed any more, also where their
-        goodbye was not heard. The mark that names them was written before that."""
+        """Pass the self-fencing nodes to the fencer, except those that stopped and left resources running.
+
+        Their watchdogs are disarmed even if their leave announcement was lost. Their mark was written before they
+        stopped.
+        """
         marked = [mark.node for mark in self._cib.left_running()] if self._own_resets else []
         self._give(OwnResetsKnown(tuple(each for each in self._own_resets if each.name not in marked)), now)
 
     @property
     def resets(self) -> tuple[str, ...]:
-        """The nodes whose reset this node's fencer has not heard the end of."""
+        """The nodes for which the local fencer has an unfinished fencing operation."""
         return self._fencer.resets
 
     def known(self, lives: dict[str, int]) -> FencingHere:
-        """What the DC must know: what the fencer is at, and which of the nodes' last lives are over."""
+        """Return the fencer's status for the DC: its pending targets and the nodes whose last incarnation is fenced."""
         ended = ((name, life) for name, life in self._ended.items() if lives.get(name, life) == life)
         return FencingHere(self.resets, tuple(ended))
 
@@ -163,7 +169,7 @@ class LocalFencer:
         now: Milliseconds,
         head_start_ms: int = 0,
     ) -> None:
-        """Have a node fenced."""
+        """Ask the fencer to fence or unfence a node."""
         self._last += 1
         self._asked[self._last] = asked
         target = self._names.get(target.lower(), target)
@@ -176,18 +182,18 @@ class LocalFencer:
         self._give(event, now)
 
     def confirm(self, asked: Asked, target: str, now: Milliseconds) -> None:
-        """A person says that a node is down."""
+        """Pass an administrator's confirmation that a node is down to the fencer."""
         self._last += 1
         self._asked[self._last] = asked
         target = self._names.get(target.lower(), target)
         self._give(FenceConfirmed(self._last, target, asked.client, WallSeconds(self._cib.wall)), now)
 
     def peer(self, sender: str, message: FencerMessage, now: Milliseconds) -> None:
-        """Another member's fencer said something."""
+        """Pass a message from another member's fencer to the local one."""
         self._give(PeerSaid(sender, message), now)
 
     def ran(self, answer: Ran, now: Milliseconds) -> bool:
-        """lrmd ran an agent; False if it was not a fence agent of ours."""
+        """Handle the result of an agent call. Return False if the fencer did not request it."""
         event = self._agents.ran(answer, self._cib.wall)
         if event is None:
             return False
@@ -195,21 +201,21 @@ class LocalFencer:
         return True
 
     def executor_connected(self) -> None:
-        """lrmd is there: run what waits for it."""
+        """Send the agent calls that were waiting for lrmd to connect."""
         self._connected = True
         for message in self._waiting:
             self._outbox.put(ToExecutor(message))
         self._waiting.clear()
 
     def executor_lost(self, now: Milliseconds) -> None:
-        """lrmd died."""
+        """Notify the fencer that its running agents were lost with lrmd."""
         self._connected = False
         self._waiting.clear()
         self._agents.lost()
         self._give(ExecutorLost(), now)
 
     def fired(self, name: str, now: Milliseconds) -> None:
-        """A timer that is not the controller's fired."""
+        """Pass an expired timer to the fencer."""
         self._give(TimerFired(name), now)
 
     def _give(self, event: FencerEvent, now: Milliseconds) -> None:
@@ -224,10 +230,10 @@ class LocalFencer:
                     if old is not None:
                         self._kill(old)
                 case FencingDone():
-                    # Lives of remote machines are not numbered here: this would stand for all that follow.
+                    # Generations of remote nodes are not tracked here, so an entry would cover all future ones.
                     if effect.ok and effect.action != "on" and not self._cib.is_remote(effect.target):
                         self._ended[effect.target] = effect.life
-                    # Done for another member (0) it belongs to whoever is DC by now.
+                    # ID 0 is an operation performed for another member, whose result belongs to the current DC.
                     asked = self._asked.pop(effect.id, None) if effect.id else Asked(NO_TERM, 0)
                     if asked is not None:
                         over.append(FencingOver(asked, effect))
@@ -242,7 +248,7 @@ class LocalFencer:
                 case RecordChanged(record):
                     self._past.recorded(record, None if _is_history(event) else self._instant(now))
                     self._outbox.put(FencingRecorded(record))
-        # Members hear of it before anything that this node does about it.
+        # Notify the other members before this node acts on the result.
         for each in over:
             self._outbox.put(each)
 

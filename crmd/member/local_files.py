@@ -1,4 +1,4 @@
-"""This node's part in changes of ha.cf and authkeys on all members: the messaging layer makes them."""
+"""Relays the DC's changes of ha.cf and authkeys to the local cluster stack, which applies them."""
 
 from __future__ import annotations
 
@@ -13,24 +13,24 @@ from heartbeat.file_changes import FilesTaken
 
 
 class LocalFiles:
-    """Each answer goes to the DC that ordered, in its term."""
+    """Tracks pending file changes, so that each result goes only to the DC term that requested it."""
 
     def __init__(self, outbox: Outbox[Never]) -> None:
         self._outbox = outbox
         self._orders: dict[int, tuple[Term, int]] = {}
-        """By the number that the messaging layer knows: who ordered it, and with which number."""
+        """The requesting term and its request number, by local request number."""
         self._last = 0
 
     def ordered(self, order: FilesOrder) -> None:
-        """The DC wants a change."""
+        """Forward a file change from the DC to the cluster stack."""
         self._last += 1
         self._orders[self._last] = order.term, order.take.number
         self._outbox.put(ToHeartbeat(replace(order.take, number=self._last)))
 
     def taken(self, answer: FilesTaken, term: Term, disk_failure: str = "") -> None:
-        """The messaging layer has made one, or not; `term` is the one that this node serves in.
+        """Send the result of a file change to the DC, if the current `term` requested it.
 
-        `disk_failure`: why the CIB could not be written last, which says more than that there is room.
+        `disk_failure` is the last error in writing the CIB, which is more informative than the free space check.
         """
         if answer.now is not None and disk_failure:
             answer = replace(answer, now=replace(answer.now, disk=disk_failure))
@@ -39,5 +39,5 @@ class LocalFiles:
             self._outbox.say(term.dc, FilesAnswer(term, replace(answer, number=number)))
 
     def messaging_died(self) -> None:
-        """Nothing will be answered."""
+        """Discard the pending changes, which the dead heartbeat daemon will never answer."""
         self._orders.clear()

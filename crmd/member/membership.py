@@ -1,4 +1,4 @@
-"""What the messaging layer says of the cluster: the view, its quorum, whose controllers run, who left and how."""
+"""The membership as reported by the cluster stack: the view, quorum, peer controllers and departed nodes."""
 
 from __future__ import annotations
 
@@ -18,31 +18,31 @@ NO_CLUSTER = ClusterSettings(deadtime_ms=10_000)
 
 
 class KnownMembership:
-    """Facts that others read. Invariant: without a view there is no quorum."""
+    """The controller's current membership information. Invariant: there is no quorum without a view."""
 
     def __init__(self) -> None:
         self.settings = NO_CLUSTER
         self.view: View | None = None
         self.quorum: Quorum = NO_QUORUM
         self.peers: dict[str, PeerState] = {}
-        """The state of the members' controllers, as far as it was said; they run otherwise."""
+        """The reported state of each member's controller. Unlisted controllers are running."""
         self.lives: dict[str, int] = {}
-        """The life in which each node was last in a view here."""
+        """Each node's generation in the last view that contained it."""
         self.left: dict[str, int] = {}
-        """Nodes that said goodbye and have not come back, with their last life."""
+        """The last generation of each node that left cleanly and has not returned."""
         self.emptying: tuple[str, ...] = ()
-        """As heartbeat says it: see `crmd.dc.emptying`."""
+        """The lost nodes that are still stopping their resources. See `crmd.dc.emptying`."""
         self.stop_failed: tuple[str, ...] = ()
         self.hold_until = Milliseconds(0)
-        """Until then what lost nodes ran is not recovered (stop-grace)."""
+        """The end of stop-grace, before which the resources of lost nodes are not recovered."""
         self._stops_until = Milliseconds(0)
-        """Who was lost without fencing may be stopping its services until then."""
+        """The time until which nodes that were lost without fencing may still be stopping their resources."""
         self.own_resets: tuple[SelfReset, ...] = ()
-        """The lives that reset themselves when they are cut off, as heartbeat says it."""
+        """The incarnations that reset themselves with a watchdog when they are isolated."""
         self._together_since: Milliseconds | None = None
-        """Since when this view and those before it could count on watchdog resets, and had no newcomer."""
+        """Since when this partition has been able to rely on watchdog resets without gaining a member."""
         self._without: dict[str, Milliseconds] = {}
-        """Since when each node that was in a view has not been in one."""
+        """When each former member left the view."""
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -50,20 +50,20 @@ class KnownMembership:
         return self.view.names if self.view is not None else ()
 
     def last_seen(self, name: str) -> int:
-        """The life in which a node was last in a view here; 0: never."""
+        """Return a node's generation in the last view that contained it, or 0 if it was never seen."""
         return self.lives.get(name, 0)
 
     def controllers_up(self) -> dict[str, bool]:
-        """For each member, whether its controller is there."""
+        """Return whether each member's controller is running."""
         return {name: self.peers.get(name, "up") == "up" for name in self.names}
 
     def welcomed(self, message: Welcome) -> None:
-        """A messaging layer says where things stand."""
+        """Store the initial settings and peer states from the cluster stack."""
         self.settings, self.peers, self.emptying = message.settings, dict(message.peers), message.emptying
         self.stop_failed = message.stop_failed
 
     def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
-        """The votes of the view are worth something else."""
+        """Store a new quorum state, and update the stop-grace and watchdog times that depend on it."""
         self.quorum = quorum
         if quorum.quorate:
             self.hold_until = max(self.hold_until, self._stops_until)
@@ -73,13 +73,16 @@ class KnownMembership:
             self._together_since = now
 
     def without(self, name: str) -> Milliseconds | None:
-        """Since when a majority has been together without this node; None: it has not."""
+        """Return the time since which a stable majority has excluded the node, or None."""
         if self._together_since is None or self.view is None or name in self.view.names:
             return None
         return max(self._together_since, self._without.get(name, self._together_since))
 
     def _note_company(self, message: ViewInstalled, now: Milliseconds) -> None:
-        """Who comes from elsewhere may have been with those who are not here until now."""
+        """Update how long absent nodes have been excluded.
+
+        A new member resets this, as it may just have been with them.
+        """
         before = () if self.view is None else self.view.members
         newcomer = any(one not in before or one.name in message.lost for one in message.view.members)
         if newcomer or not _decides(message.quorum):
@@ -93,9 +96,9 @@ class KnownMembership:
     def installed(
         self, message: ViewInstalled, now: Milliseconds, *, fencing: bool, voters: tuple[str, ...] = ()
     ) -> None:
-        """Another view holds. Without fencing those that were lost have `stop-grace` to stop what they run.
+        """Store a new view. Without fencing, lost nodes get `stop-grace` to stop their resources.
 
-        So have all `voters` that are missing where this node had no quorum: they may have had it until a moment ago.
+        If this node had no quorum, all missing `voters` get it too, because they may have had quorum until now.
         """
         unknown = () if self.quorum.quorate else voters
         self._stops_until = Milliseconds(0)
@@ -119,7 +122,7 @@ class KnownMembership:
                 self.hold_until = max(self.hold_until, self._stops_until)
 
     def lost(self) -> None:
-        """This node is in no view."""
+        """Clear the view and quorum after this node has dropped out of the membership."""
         self.view, self.quorum = None, NO_QUORUM
         self._together_since = None
 
@@ -131,7 +134,7 @@ def _decides(quorum: Quorum) -> bool:
 
 
 def in_words(message: ViewInstalled) -> str:
-    """A view for the log: `view 3: n1, n2; lost n3`."""
+    """Describe a view for the log, such as `membership 3: n1, n2; lost n3`."""
     parts = [f"view {message.view.number}: {', '.join(message.view.names)}"]
     parts += [f"{word} {', '.join(names)}" for word, names in (("lost", message.lost), ("left", message.left)) if names]
     return "; ".join(parts)

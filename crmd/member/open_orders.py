@@ -1,8 +1,8 @@
-"""What this node's executor was told to do and has not answered: requests out, and how their answers go on.
+"""Tracks the requests that the local executor has not answered, and routes their replies.
 
-An order becomes a request to lrmd; the answer is either a result for the CIB (`crmd.member.recorder` takes it there),
-or goes straight back to the DC as OrderDone. Open orders survive a change of the DC: what is in flight is told to the
-new one in the join, which waits for it instead of doing it again.
+A reply is either an operation result, which `crmd.member.recorder` gets into the CIB, or goes directly to the DC as
+`OrderDone`. Requests survive a change of DC. The join reports them as in flight, and the new DC waits for them instead
+of repeating them.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from lrmd.messages import (
 
 
 class Ending(Enum):
-    """What an operation's result is still needed for."""
+    """The further processing that an operation result needs."""
 
     ANSWERED = "the DC was answered; it is no part of a history"
     HISTORY = "it belongs into the CIB"
@@ -46,28 +46,30 @@ class _Entry:
 
 
 class OpenOrders:
-    """Open requests to lrmd by number. Invariant: each is closed by exactly one answer, or by lrmd's death."""
+    """The pending requests to lrmd. Each is closed by exactly one reply or by lrmd's death."""
 
     def __init__(self, outbox: Outbox[Never], first_request: int = 0) -> None:
         self._outbox = outbox
         self._last = first_request
         self._open: dict[int, _Entry] = {}
         self._adopted: dict[tuple[str, str], Operation] = {}
-        """In flight in lrmd without an open request, by transition key and resource: a node's own stops share a key."""
+        """Operations in flight with no pending request, by transition key and resource, because local stops share a
+        key.
+        """
         self._greetings: deque[int] = deque()
-        """The newest request at each Hello that lrmd has not answered, oldest first."""
+        """The latest request number at the time of each unanswered `Hello`, oldest first."""
 
     def next_request(self) -> int:
-        """A number for a request; also for those that are not orders."""
+        """Allocate a number for any kind of request to lrmd."""
         self._last += 1
         return self._last
 
     def greeted(self) -> None:
-        """Hello is sent: its answer tells what became of the requests that were sent before it."""
+        """Record that `Hello` was sent. Its reply accounts for all requests that were sent before it."""
         self._greetings.append(self._last)
 
     def executor_gone(self) -> None:
-        """lrmd died; it answers nothing more."""
+        """Stop expecting replies to `Hello` from an lrmd that has died."""
         self._greetings.clear()
 
     def order(self, order: Order) -> None:
@@ -77,26 +79,26 @@ class OpenOrders:
         self._outbox.put(ToExecutor(Execute(request, order.stamp, order.operation)))
 
     def cancel(self, order: CancelOrder) -> None:
-        """End a recurring operation for the DC."""
+        """Cancel a recurring operation for the DC."""
         request = self.next_request()
         self._open[request] = _Entry("cancel", order.key, None)
         message = Cancel(request, order.stamp, order.resource, order.action, order.interval_ms, order.key)
         self._outbox.put(ToExecutor(message))
 
     def forget(self, order: ForgetOrder) -> None:
-        """Drop a resource's memory for the DC."""
+        """Erase a resource's history in lrmd for the DC."""
         request = self.next_request()
         self._open[request] = _Entry("forget", order.key, None)
         self._outbox.put(ToExecutor(Forget(request, order.stamp, order.resource, order.for_good)))
 
     def local(self, stamp: OrderStamp, operation: Operation) -> None:
-        """Run an operation by this node's own decision (a stop when it must not run anything)."""
+        """Run an operation without a DC, as when this node must stop its own resources."""
         request = self.next_request()
         self._open[request] = _Entry("local", "", operation)
         self._outbox.put(ToExecutor(Execute(request, stamp, operation)))
 
     def finished(self, result: Finished) -> Ending:
-        """An operation ended."""
+        """Close the request for a finished operation, and return how its result must be processed."""
         entry = self._open.pop(self._request_of(result), None)
         own = entry is not None and entry.kind == "local"
         operation = result.operation
@@ -107,7 +109,7 @@ class OpenOrders:
             return Ending.ANSWERED
         if operation.action in NOT_KEPT:
             self._answer(operation.transition_key, "done" if result.succeeded else "failed")
-            self._outbox.put(ToExecutor(Acknowledge(result.call_id)))  # no DC will ever say that it is recorded
+            self._outbox.put(ToExecutor(Acknowledge(result.call_id)))  # No DC will acknowledge this result.
             return Ending.ANSWERED
         return Ending.OWN if own and not operation.interval_ms else Ending.HISTORY
 
@@ -115,14 +117,17 @@ class OpenOrders:
         self._outbox.put(TellDc(OrderDone(key, outcome, reason)))
 
     def _request_of(self, result: Finished) -> int:
-        """The open request that a result answers; an lrmd that was started since knows it by its key only."""
+        """Return the number of the request that a result answers, or 0.
+
+        A restarted lrmd knows only the transition key.
+        """
         if result.request in self._open:
             return result.request
         key = result.operation.transition_key
         return next((number for number, entry in self._open.items() if entry.operation and key and entry.key == key), 0)
 
     def refused(self, answer: Refused) -> str:
-        """lrmd did not take an order; returns the resource if this node gave that order itself."""
+        """Handle a request that lrmd rejected. Return the resource name if this node made the request itself."""
         entry = self._open.pop(answer.request, None)
         if entry is None:
             return ""
@@ -132,16 +137,16 @@ class OpenOrders:
         return ""
 
     def forgotten(self, answer: Forgotten) -> None:
-        """lrmd forgot a resource, or could not."""
+        """Report to the DC whether lrmd erased a resource's history."""
         entry = self._open.pop(answer.request, None)
         if entry is not None:
             self._answer(entry.key, "failed" if answer.error else "done", answer.error)
 
     def table(self, table: ResourceTable) -> None:
-        """lrmd (a new one, or for a new controller) says what it has: close what never reached it.
+        """Reconcile the pending requests with lrmd's resource table, and fail those that never reached it.
 
-        What a dead lrmd had begun is told by the new one as a result, so it is in its history or in flight there. What
-        was sent after the Hello that this answers is still on its way to an lrmd that was slow.
+        A restarted lrmd reports the operations that its predecessor began, either as results or as in flight. Requests
+        sent after the matching `Hello` may still be in transit and are kept.
         """
         asked_at = self._greetings.popleft() if self._greetings else self._last
         running = [operation for state in table.resources for operation in state.in_flight]
@@ -157,10 +162,10 @@ class OpenOrders:
         self._adopted = {(one.transition_key, one.resource): one for one in running if one.transition_key not in ours}
 
     def in_flight(self) -> tuple[Operation, ...]:
-        """Single operations without a result, in the order in which they were ordered."""
+        """Return the non-recurring operations that have no result yet, oldest first."""
         opened = [entry.operation for entry in self._open.values() if entry.operation is not None]
         return tuple(operation for operation in (*self._adopted.values(), *opened) if not operation.interval_ms)
 
     def idle(self) -> bool:
-        """Whether nothing is in flight here."""
+        """Return whether the executor has no pending requests or operations in flight."""
         return not self._open and not self._adopted

@@ -1,8 +1,8 @@
-"""The private attributes of all nodes, as this controller keeps them: in its memory, and nowhere else.
+"""This controller's in-memory copy of the private attributes of all nodes.
 
-Those of one node are one value with one version, so that the newer of two is told without a history of changes. Only a
-DC that a node's life is a member under makes versions of it, and terms grow: so its versions have one order, also where
-partitions meet.
+A node's attributes form one versioned set, so two copies can be compared without a change log. Only the DC of the
+node's own partition creates versions for an incarnation, and terms increase. The versions are therefore totally
+ordered, even when partitions merge.
 """
 
 from __future__ import annotations
@@ -13,17 +13,20 @@ from crmd.peer_messages import PrivateSet, Term
 from heartbeat.messages import Member
 
 ATTRIBUTES_MAX = 1024
-"""So many a node may have,"""
+"""The maximum number of private attributes per node."""
 BYTES_MAX = 256 * 1024
-"""and so long may their names and values be together."""
+"""The maximum total size of a node's private attribute names and values."""
 COUNTED_MAX = 64
-"""So many of a node's last additions (`value++`) are known again when they are repeated to another DC."""
+"""The number of increments (`value++`) remembered per node, to detect those that are resent to a new DC."""
 DELETED_MAX, DELETED_NAME_MAX = 4096, 256
-"""So many deleted attributes are known by name, if that is no longer."""
+"""The number of deleted attribute names that are remembered, and their maximum length."""
 
 
 class PrivateAttributes:
-    """Invariant: a set is of the life in which its node is in the view, or of none where the node is not."""
+    """The private attribute sets by node.
+
+    Each belongs to the node's current incarnation, or to none if it is absent.
+    """
 
     def __init__(self) -> None:
         self._lives: dict[str, int] = {}
@@ -32,21 +35,23 @@ class PrivateAttributes:
 
     @property
     def sets(self) -> tuple[PrivateSet, ...]:
-        """All that is known, empty sets too: they outdate what others may still have."""
+        """All attribute sets, including empty ones, which supersede older copies on other nodes."""
         return tuple(self._sets.values())
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """The nodes that have any."""
+        """The nodes that have at least one private attribute."""
         return tuple(node for node, each in self._sets.items() if each.values)
 
     @property
     def deleted(self) -> tuple[tuple[str, str], ...]:
-        """Node and name of those that were deleted last; they may have a value again."""
+        """The node and name of recently deleted attributes, some of which may have been set again."""
         return tuple(self._deleted)
 
     def note_deleted(self, node: str, name: str) -> None:
-        """Agents tell an attribute that has no value now from one that nobody knows; so too with those in the CIB."""
+        """Remember a deleted private or transient attribute, because agents distinguish it from one that
+        never existed.
+        """
         if len(name) > DELETED_NAME_MAX:
             return
         self._deleted.pop((node, name), None)
@@ -62,20 +67,20 @@ class PrivateAttributes:
         self._sets[newer.node] = newer
 
     def of(self, node: str) -> dict[str, str]:
-        """Those of one node, by name."""
+        """Return a node's private attributes by name."""
         return dict(self._sets[node].values) if node in self._sets else {}
 
     def has_counted(self, node: str, request: tuple[str, int]) -> bool:
-        """Whether the addition that a member asked for under a number was made."""
+        """Return whether an increment, identified by member and request number, was already applied."""
         return node in self._sets and request in self._sets[node].counted
 
     def view(self, members: Iterable[Member]) -> None:
-        """These are the members now: the attributes of whoever went or came end."""
+        """Update the membership, and drop the attributes of nodes that left, joined or restarted."""
         self._lives = {member.name: member.generation for member in members}
         self._sets = {node: each for node, each in self._sets.items() if each.life == self._lives.get(node)}
 
     def take(self, sets: Iterable[PrivateSet]) -> tuple[PrivateSet, ...]:
-        """Keep what is newer than that which is here, and return it."""
+        """Store and return the attribute sets that are newer than the local copies."""
         newer = []
         for each in sets:
             known = self._sets.get(each.node)
@@ -85,7 +90,7 @@ class PrivateAttributes:
         return tuple(newer)
 
     def put(self, node: str, values: Mapping[str, str], term: Term, *counted: tuple[str, int]) -> PrivateSet:
-        """Make the next version of a node's attributes."""
+        """Store and return the next version of a node's attributes."""
         known = self._sets.get(node) or PrivateSet(node, self._lives.get(node), (0, 0, 0))
         view, round_ = max(known.version[:2], (term.view, term.round))
         version = (view, round_, known.version[2] + 1)
@@ -95,7 +100,7 @@ class PrivateAttributes:
 
 
 def excess(node: str, present: Mapping[str, str], name: str, value: str | None) -> str:
-    """Why a node can't have this value beside those that are present; empty where it can."""
+    """Return an error message if setting an attribute would exceed the node's limits, or an empty string."""
     if value is None:
         return ""
     if name not in present and len(present) >= ATTRIBUTES_MAX:

@@ -1,10 +1,10 @@
-"""Brings every result of this node's operations into the CIB, and keeps it until it has been seen there.
+"""Sends this node's operation results to the DC, and keeps each one until it is in the CIB.
 
-A result goes to the DC, which writes it and says so. The DC's word comes after its patch in the same ordered stream, so
-the local replica has the result by then, and the CIB that the next DC chooses is at least as new as any member's: only
-then may lrmd drop it. Until then it is sent again: after a while, and with the join request whenever the DC or the
-view changes. So a result that was lost with a message, a DC or a view still arrives before anything is decided without
-it.
+The DC's acknowledgement follows its patch in the same ordered stream, so the local replica has the result by then. Any
+CIB that a later DC chooses is at least as new. Only then may lrmd discard the result.
+
+Until then, the result is resent periodically and with every join request. A result that is lost with a message, a DC or
+a view therefore still arrives before the scheduler runs without it.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ RESEND_TIMER = Timer(Whose.RECORDER, "resend")
 
 
 class Recorder:
-    """Results that the DC has not written yet, oldest first.
+    """The operation results that the DC has not acknowledged, oldest first.
 
-    A recurring operation reports each change under the same call id, so a result's key has more than that.
+    A recurring operation reports every change under the same call ID, so a result's key includes more than that ID.
     """
 
     def __init__(self, outbox: Outbox[Never], resend_ms: int) -> None:
@@ -34,11 +34,11 @@ class Recorder:
         self._open: dict[ResultKey, Finished] = {}
 
     def unrecorded(self) -> tuple[Finished, ...]:
-        """What the DC did not say that it wrote, oldest first."""
+        """Return the unacknowledged results, oldest first."""
         return tuple(self._open.values())
 
     def keep(self, result: Finished, now: Milliseconds) -> None:
-        """A new result, or one that lrmd tells again."""
+        """Store a new or repeated result and send it to the DC."""
         self._open[result_key(result)] = result
         self._send((result,), now)
 
@@ -47,7 +47,7 @@ class Recorder:
         self._outbox.timer(RESEND_TIMER, now + self._resend_ms)
 
     def recorded(self, keys: Iterable[ResultKey]) -> None:
-        """The DC wrote these results of this node."""
+        """Discard the results that the DC has acknowledged, and release them in lrmd."""
         closed = [key for key in keys if self._open.pop(key, None) is not None]
         still_open = {key.call_id for key in self._open}
         for key in closed:
@@ -57,6 +57,6 @@ class Recorder:
             self._outbox.cancel(RESEND_TIMER)
 
     def expired(self, now: Milliseconds) -> None:
-        """RESEND_TIMER fired."""
+        """Resend all unacknowledged results."""
         if self._open:
             self._send(self.unrecorded(), now)

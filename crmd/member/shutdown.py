@@ -1,11 +1,8 @@
-"""How a node gives up what runs on it by its own decision, and how it leaves in good order.
+"""Stops the local resources without a DC.
 
-Stopping by itself: outside any view a node must not go on with resources that others may be recovering. The resources
-are stopped one after the other, the one started last first, because what was started later may rest on what was
-started before. A stop that fails means that this node cannot be made safe from inside.
-
-Leaving: the wish to leave is a node attribute, so the policy engine moves everything away and then says do_shutdown.
-Without a DC that hears of it within a bound, the node stops its resources itself.
+A node outside any view must not keep running resources that other nodes may be recovering. The same procedure is used
+if a shutdown request gets no response (`crmd.leaving`). Resources are stopped one at a time in reverse start order,
+because later ones may depend on earlier ones. If a stop fails, the node can be made safe only by a reset.
 """
 
 from __future__ import annotations
@@ -26,26 +23,27 @@ LEAVE_TIMER = Timer(Whose.LEAVING, "wish")
 LOCAL_STOP_TIMER = Timer(Whose.LEAVING, "view")
 DEFAULT_STOP_TIMEOUT_MS = 60_000
 LOCAL_STOP_KEY = "0:0:0:stopped-by-its-own-node"
-"""The transition key of such a stop: no transition's, but what was expected (0) has to be told, because the policy
-engine takes a result without an expectation for a failure."""
+"""The transition key of a local stop. It must give the expected exit code, or the scheduler would see a failure."""
 
 
 def local_stamp(node: str) -> OrderStamp:
-    """The stamp of what a node orders itself; lrmd takes it for stops only, in or out of a view."""
+    """Return the stamp for a request that the node makes itself. lrmd accepts it only for stops, even outside
+    a view.
+    """
     return OrderStamp(view=0, round=0, dc=node, transition=0)
 
 
 class EverythingStopped(msgspec.Struct, frozen=True, tag=True):
-    """Effect: giving up is over."""
+    """Effect: the local stop of resources has finished."""
 
     failed: tuple[str, ...]
-    """What could not be stopped."""
+    """The resources that could not be stopped."""
     may_go_on: bool
-    """What still runs may be left so."""
+    """Whether the remaining resources may be left running."""
 
 
 class ActiveResources:
-    """What may be running on this node, in the order of start, with what is needed to stop it."""
+    """The resources that may be running on this node, in start order, with the parameters needed to stop them."""
 
     def __init__(self) -> None:
         self._operations: dict[str, Operation] = {}
@@ -56,7 +54,7 @@ class ActiveResources:
         """The resources that have run in each container."""
 
     def table(self, table: ResourceTable) -> None:
-        """lrmd says what it has."""
+        """Rebuild the active resources from lrmd's resource table."""
         self._promoted = set()
         for state in table.resources:
             for result in sorted(state.history, key=lambda done: done.call_id):
@@ -66,7 +64,7 @@ class ActiveResources:
         for state in table.resources:
             runs = [result.operation for result in sorted(state.history, key=lambda done: done.call_id)]
             runs += [*(recurring.operation for recurring in state.recurring), *state.in_flight]
-            # Of one without a history lrmd knows the rest by itself: it stops with what it started with.
+            # Without a history, a placeholder is enough: lrmd stops a resource with its start parameters.
             newest[state.resource] = runs[-1] if runs else Operation(state.resource, state.agent, "monitor", 0, 0, {})
             self._note_container(newest[state.resource])
         order = [name for name in table.active_order if name in newest]
@@ -74,12 +72,12 @@ class ActiveResources:
         self._operations = {name: newest[name] for name in order if name in newest}
 
     def ordered(self, operation: Operation) -> None:
-        """An operation is about to run here that may make a resource active."""
+        """Mark a resource as active before an operation that may activate it."""
         if operation.action in ("start", "promote", "migrate_from") and operation.resource not in self._operations:
             self._operations[operation.resource] = operation
 
     def finished(self, result: Finished) -> None:
-        """An operation ended."""
+        """Update a resource's state from an operation result."""
         self._note_role(result)
         self._note_arrival(result)
         operation = result.operation
@@ -107,23 +105,23 @@ class ActiveResources:
     def _note_arrival(self, result: Finished) -> None:
         operation = result.operation
         if operation.action == "notify":
-            return  # it says nothing of this node's instance
+            return  # A notification does not reflect the state of the local instance.
         if announces_migration(operation) or MAY_ARRIVE_FROM in operation.meta:
             self._awaited[operation.resource] = None
         elif not (operation.interval_ms or result.was_cancelled or operation.transition_key == LOCAL_STOP_KEY):
             self._awaited.pop(operation.resource, None)
 
     def awaited(self) -> tuple[str, ...]:
-        """The guests that may migrate here at any moment, by the last that a DC has ordered of them."""
+        """Return the resources that may be live-migrating to this node, according to the DC's last requests."""
         return tuple(self._awaited)
 
     def _note_role(self, result: Finished) -> None:
         name, code = result.operation.resource, result.exit_code
         if result.was_cancelled:
-            return  # nothing was executed: its exit code is no answer of the agent
+            return  # The agent did not run, so the exit code is meaningless.
         match result.operation.action:
             case "promote":
-                self._promoted.add(name)  # one that failed may have done it all the same
+                self._promoted.add(name)  # Even a failed promotion may have taken effect.
             case "demote" | "stop" | "start" if result.succeeded:
                 self._promoted.discard(name)
             case "monitor" if code in (OcfExit.RUNNING_PROMOTED, OcfExit.FAILED_PROMOTED, OcfExit.DEGRADED_PROMOTED):
@@ -132,7 +130,7 @@ class ActiveResources:
                 self._promoted.discard(name)
 
     def forgotten(self, name: str) -> None:
-        """A person had it forgotten for good, whatever it does."""
+        """Stop tracking a deleted resource that an administrator has cleaned up, even if it is still running."""
         self._operations.pop(name, None)
         self._awaited.pop(name, None)
 
@@ -141,11 +139,11 @@ class ActiveResources:
         return tuple(self._operations)
 
     def stop_failed(self) -> tuple[str, ...]:
-        """Those whose last stop failed: the cluster leaves them alone until they are cleaned up."""
+        """Return the resources whose last stop failed. The cluster does not touch them until they are cleaned up."""
         return tuple(name for name in self._stop_failed if name in self._operations)
 
     def services(self) -> tuple[tuple[str, bool], ...]:
-        """The same without fence devices, which have no process, and whether each may be promoted."""
+        """Return each active resource except fence devices, together with whether it may be in the promoted role."""
         return tuple(
             (name, name in self._promoted)
             for name, operation in self._operations.items()
@@ -153,7 +151,7 @@ class ActiveResources:
         )
 
     def stop_of(self, name: str) -> Operation:
-        """The stop of an active resource, with the parameters of its last operation."""
+        """Return the stop operation for an active resource, using its recorded parameters."""
         last = self._operations[name]
         timeout = last.meta.get("CRM_meta_timeout", "")
         return Operation(
@@ -170,7 +168,7 @@ class ActiveResources:
 
 
 class LocalStop:
-    """One run of stopping everything, newest first, one at a time."""
+    """Stops all local resources one at a time, in reverse start order."""
 
     def __init__(
         self, outbox: Outbox[EverythingStopped], node: str, resources: ActiveResources, open_orders: OpenOrders
@@ -186,10 +184,10 @@ class LocalStop:
         self._leave: frozenset[str] | None = None
 
     def begin(self, reason: str, leave: frozenset[str] | None = None) -> None:
-        """Stop everything here, unless that is going on already.
+        """Start stopping all local resources, unless that is already in progress.
 
-        `leave` is given where others know what goes on here: these are not stopped, and what can't be is no reason to
-        reset the node.
+        Pass `leave` only if the other nodes will learn which resources remain. Those resources are not stopped, and a
+        failed stop then does not reset the node.
         """
         if self._active:
             return
@@ -205,7 +203,7 @@ class LocalStop:
         return [name for name in self._resources.names() if name not in stay]
 
     def _advance(self) -> None:
-        """Order the next stop when none is running."""
+        """Request the next stop if none is running, or finish if no resource is left."""
         if not self._active or self._current:
             return
         if left := self._left():
@@ -224,13 +222,13 @@ class LocalStop:
         self._outbox.put(EverythingStopped(failed, may_go_on))
 
     def finished(self, result: Finished) -> None:
-        """A stop that this ordered ended; the active resources have taken the result in already."""
+        """Continue after a stop has finished. `ActiveResources` must already have processed the result."""
         operation = result.operation
         if self._active and operation.resource == self._current and operation.action == "stop":
             self._over(failed=self._current in self._resources.names())
 
     def refused(self, resource: str) -> None:
-        """lrmd did not take a stop."""
+        """Treat a stop that lrmd rejected as failed, and continue."""
         if self._active and resource == self._current:
             self._refused.add(resource)
             self._over(failed=True)
@@ -242,10 +240,10 @@ class LocalStop:
         self._advance()
 
     def again(self) -> None:
-        """lrmd was restarted: order the stop that it may have lost once more."""
+        """Request the current stop again, because a restarted lrmd may have lost it."""
         self._current = ""
         self._advance()
 
     def cancel(self) -> None:
-        """This node obeys a DC again; what runs is the DC's matter."""
+        """Cancel the remaining stops, because this node has rejoined and a DC manages its resources again."""
         self._active, self._current = False, ""

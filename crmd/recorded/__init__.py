@@ -1,1 +1,1 @@
-"""What the controller reads from the CIB and writes into it, by node names and typed values."""
+"""Typed access to the state that the controller reads from and writes to the CIB."""
