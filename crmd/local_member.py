@@ -193,7 +193,7 @@ class LocalMember:
             self.election.comes_late = True
             self.installed(view, now)
         elif self.membership.view is not None or state is State.STARTING:
-            self.lost("this node has not joined a view yet", now)
+            self.lost("it has not joined the cluster yet", now)
 
     def installed(self, message: ViewInstalled, now: Milliseconds) -> None:
         """Handle a new membership view: cancel any local stop of resources and start an election."""
@@ -245,7 +245,7 @@ class LocalMember:
         """
         self.files.messaging_died()
         self.leaving.forget()
-        reason = "the messaging layer died"
+        reason = "the heartbeat daemon died"
         self._out(reason, now)
         self.node.local_stop.begin(reason)
 
@@ -255,7 +255,7 @@ class LocalMember:
         self._tell_own_resets(now)
         self.election.standing = Candidacy(is_dc=False, served=0)
         self.election.leave()
-        self._outbox.note(level, "view.lost", f"this node is in no view: {reason}")
+        self._outbox.note(level, "view.lost", f"this node is not a cluster member: {reason}")
         self._outbox.put(Happened(FsaInput.VIEW_LOST))
 
     def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
@@ -298,7 +298,7 @@ class LocalMember:
 
     def paused(self, duration_ms: int, state: State, now: Milliseconds) -> None:
         """Start a new election after this process stalled, before acting on any state that may now be outdated."""
-        self._outbox.note("warning", "paused", f"this controller did not run for {duration_ms} ms")
+        self._outbox.note("warning", "paused", f"the controller was stalled for {duration_ms} ms")
         # Do not vote as acting DC, because the others may have elected a new one.
         if self.membership.view is not None and state is not State.STOPPING:
             self.election.standing = Candidacy(is_dc=False, served=0)
@@ -349,7 +349,10 @@ class LocalMember:
             case FenceHistory() as wanted:
                 self._outbox.put(ToClient(event.client, self.local_fencer.history(wanted, event.user, now)))
             case CheckFencing(id=number) if not self._all_know(FENCING_CHECKS):
-                text = "this takes a cluster whose members are all up, have joined, and are of a version that can do it"
+                text = (
+                    "testing the fencing devices requires all members to have joined and to run a version "
+                    "that supports it"
+                )
                 self._outbox.put(ToClient(event.client, Failed(number, exit_codes.UNAVAILABLE, text)))
             case QueryDevices() as query:
                 self._device_queries.asked(event, query, now, has_executor=self.fencing_checks.has_executor)
@@ -441,10 +444,10 @@ class LocalMember:
                 self.leaving.waited(now)
             case Whose.LEAVING:
                 if self.membership.view is None:
-                    self.node.local_stop.begin("there is no view")
+                    self.node.local_stop.begin("this node is not a cluster member")
             case Whose.MEMBER if timer == OFFER_TIMER:
                 if state is State.PENDING and self.follower.term == NO_TERM:
-                    self.election.next_round("the winner offers nothing", now)
+                    self.election.next_round("the election winner sent no join offer", now)
             case Whose.MEMBER:
                 if not is_dc and self.membership.view is not None and self.follower.is_dc_silent(now):
-                    self.election.next_round(f"the DC {self.follower.term.dc} is silent", now)
+                    self.election.next_round(f"the DC {self.follower.term.dc} is not responding", now)

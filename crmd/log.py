@@ -56,7 +56,7 @@ class NoteLog:
         while (line := self._lines.get()) is not None:
             left_out, self._left_out = self._left_out, 0
             if left_out:
-                line = f"({left_out} lines were left out: the log could not be written fast enough)\n{line}"
+                line = f"({left_out} lines were dropped: the log could not be written fast enough)\n{line}"
             with contextlib.suppress(OSError):  # the disk is full; later lines may find room again
                 self._out.write(line)
                 self._out.flush()

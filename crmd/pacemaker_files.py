@@ -109,11 +109,14 @@ def open_store(root: Path, directory: Path, validator: Validator) -> Store:
     except (CibError, OSError) as error:
         with suppress(OSError), _opened(root / DIRECTORY.relative_to("/")) as there:
             os.rename(DOCUMENT, REFUSED, src_dir_fd=there, dst_dir_fd=there)
-        text = f"{source} was replaced while this node was stopped, and is not taken; it is {REFUSED} now: {error}"
+        text = (
+            f"{source} was replaced while this node was stopped, but cannot be imported and was renamed to "
+            f"{REFUSED}: {error}"
+        )
         store.notes.append(Note("error", "cib.restored", text))
         return store
     earlier, store = store.take_notes(), Store.open(directory, validator)
-    text = f"{source} was replaced while this node was stopped, as 'pcs config restore' does: it is taken"
+    text = f"importing {source}, which was replaced while this node was stopped (for example by 'pcs config restore')"
     store.notes[:0] = [*earlier, Note("warning", "cib.restored", text)]
     return store
 
@@ -129,9 +132,9 @@ def _restored(root: Path, source: str, validator: Validator) -> Document | None:
         with open(os.open(DOCUMENT, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=there), "rb") as file:
             found, bytes_max = os.fstat(file.fileno()), limits_of(os.environ).document
             if not stat.S_ISREG(found.st_mode) or found.st_uid not in (os.geteuid(), os.fstat(there).st_uid):
-                raise CibError("expected a plain file of root, or of the directory's owner")
+                raise CibError("expected a regular file owned by root or by the directory's owner")
             if found.st_size > bytes_max:
-                raise CibError(f"it has {found.st_size} bytes, expected at most {bytes_max}")
+                raise CibError(f"the file has {found.st_size} bytes, but the limit is {bytes_max}")
             content = file.read(bytes_max)
     document = Document.from_bytes(content, source)
     if errors := file_errors(document, content, validator, source):

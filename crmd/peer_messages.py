@@ -487,4 +487,4 @@ def decode(payload: bytes) -> PeerMessage:
     try:
         return _decode(payload)
     except msgspec.MsgspecError as error:
-        raise PeerMessageError(f"not a controller's message: {error}") from error
+        raise PeerMessageError(f"invalid controller message: {error}") from error

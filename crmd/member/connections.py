@@ -165,7 +165,7 @@ class Connections:
     def _execute(self, operation: Operation, now: Milliseconds) -> None:
         name, action = operation.resource, operation.action
         if name in self._held and self._held[name].starting:
-            self._end(name, News.GIVEN_UP, f"{action} was ordered meanwhile", now)
+            self._end(name, News.GIVEN_UP, f"the connection attempt was interrupted by a {action} operation", now)
         connection = self._held.get(name)
         if action == "monitor" and is_of_bundle(operation) and self._is_hosted(operation):
             self._bundles.add(name)
@@ -267,7 +267,7 @@ class Connections:
             self.histories.ended(connection.operation, OcfExit.OK, now, took_ms=took_ms)
             self._wait_for_the_rest(now)
         else:
-            self._outbox.note("notice", "remote.found", f"{name} is reached again, after {took_ms} ms", node=name)
+            self._outbox.note("notice", "remote.found", f"reconnected to {name} after {took_ms} ms", node=name)
         if not self._beating:
             self._beating = True
             self._outbox.timer(LINK_BEAT_TIMER, now + self._beat_ms)
@@ -312,7 +312,9 @@ class Connections:
         if connection.handed_over:
             self._let_go(name)
             return
-        self._outbox.note("warning", "remote.sought", f"the link to {name} is lost ({reason}); seeking it", node=name)
+        self._outbox.note(
+            "warning", "remote.sought", f"lost the connection to {name} ({reason}); trying to reconnect", node=name
+        )
         connection.search = _Search(now, now + self._silence_ms, self._silence_ms)
         connection.dialer.begin_anew(now)
         if self._serves():
@@ -373,7 +375,7 @@ class Connections:
             self._end(name, News.OWNED, search.owned, now)
         elif search.reached_by:
             others = tuple(search.reached_by)
-            self._end(name, News.ELSEWHERE, f"{why}; it is reached from {', '.join(others)}", now, others)
+            self._end(name, News.ELSEWHERE, f"{why}; the node is reachable from {', '.join(others)}", now, others)
         else:
             self._end(name, News.UNREACHED, why, now)
 
@@ -397,7 +399,7 @@ class Connections:
         linked = [each for each in self._held.values() if each.search is None]
         for connection in linked:
             if connection.silent_ms >= self._silence_ms:
-                self._lost(connection, f"silent for {connection.silent_ms} ms", now)
+                self._lost(connection, f"no response for {connection.silent_ms} ms", now)
             else:
                 connection.silent_ms += self._beat_ms
                 connection.dialer.send(self._beat(connection))

@@ -165,7 +165,7 @@ class Election:
         """End the election because a DC of this round made an offer. A later round is entered without voting."""
         if round_ > self._round:
             self._round = round_
-            self._outbox.put(RoundBegan(round_, "offer of a later round"))
+            self._outbox.put(RoundBegan(round_, "received a join offer for a later round"))
         self._end()
 
     def peer(self, node: str, up: bool, now: Milliseconds) -> None:
@@ -187,7 +187,7 @@ class Election:
         self._up[sender] = True
         count = self._count
         if vote.round > self._round:
-            count = self._begin(vote.round, f"vote of {sender}", now)
+            count = self._begin(vote.round, f"received a vote from {sender}", now)
         elif count is None:
             if not vote.winner:
                 self._outbox.put(VotedLate(sender, vote.incarnation))  # The DC sends it a join offer.
@@ -217,7 +217,10 @@ class Election:
         if not self._may_do_without(count, silent, now):
             self._wait_on(count, silent, now)
             return
-        text = f"no vote of {', '.join(silent)} within {now - count.began} ms: electing without"
+        text = (
+            f"no vote received from {', '.join(silent)} within {now - count.began} ms; electing the DC with "
+            "the other votes"
+        )
         self._outbox.note("warning", "election.silent", text, view=self._view, round=self._round)
         self._elect(count)
 

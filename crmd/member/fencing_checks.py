@@ -61,7 +61,7 @@ class FencingChecks:
         if resets:
             self.give_way(resets)
         elif not self._connected:
-            self._give_up("its executor is not there")
+            self._give_up("cannot test the fencing devices because lrmd is not running")
         elif self._checkup is None:
             self._begin(now)
 
@@ -83,7 +83,7 @@ class FencingChecks:
             request = self._agents.request_of(run)
             if request is not None:
                 self._outbox.put(ToExecutor(KillOnce(request)))
-        self._give_up(f"{', '.join(resets)} is being fenced, which goes first: test again when that is over")
+        self._give_up(f"the test was cancelled because {', '.join(resets)} is being fenced; try again afterwards")
 
     @property
     def has_executor(self) -> bool:

@@ -139,7 +139,7 @@ class Follower:
             return OfferVerdict.REFUSE
         verdict = self._accepted_dc.offered(offer.term)
         if verdict is OfferVerdict.REFUSE:
-            self.refuse(sender, offer.term, "an offer")
+            self.refuse(sender, offer.term, "a join offer")
         else:
             self._pending, self._acknowledged = offer, False
             self._dc_incarnation, self._dc_tells_first = offer.incarnation, offer.tells_first
@@ -151,8 +151,9 @@ class Follower:
         self._outbox.note(
             "warning",
             "order.stale",
-            f"{what} of {sender} (view {term.view}, round {term.round}) is refused: "
-            f"{newest.dc or 'nobody'} is DC of view {newest.view}, round {newest.round}",
+            f"rejected {what} from outdated DC {sender} (membership {term.view}, election round "
+            f"{term.round}); the latest DC is {newest.dc or 'unknown'} (membership {newest.view}, "
+            f"election round {newest.round})",
             dc=sender,
         )
         self._outbox.say(sender, Refuse(term, newest))
@@ -331,12 +332,13 @@ class Follower:
         dc = self.term.dc
         if apart:
             text = (
-                f"this node's clock is {abs(ahead_s)} s {'ahead of' if ahead_s > 0 else 'behind'} that of the DC {dc}: "
-                "failure-timeout and rules with dates count wrongly by as much; let both follow one time server"
+                f"this node's clock is {abs(ahead_s)} s {'ahead of' if ahead_s > 0 else 'behind'} that "
+                f"of the DC {dc}, so failure-timeout and date rules are off by that amount; synchronise "
+                "the clocks with NTP"
             )
             self._outbox.note("warning", "clock.apart", text, ahead_s=ahead_s)
         else:
-            self._outbox.note("notice", "clock.agrees", f"this node's clock and that of the DC {dc} agree again")
+            self._outbox.note("notice", "clock.agrees", f"this node's clock is in sync with the DC {dc} again")
 
     # Action requests
 

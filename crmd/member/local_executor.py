@@ -84,9 +84,9 @@ class LocalExecutor:
         self.replaced = True
         self.open_orders.executor_gone()
         if leaving:
-            self._outbox.note("info", "executor.ended", "the local executor ended, as this node stops")
+            self._outbox.note("info", "executor.ended", "the local executor exited because this node is shutting down")
         else:
-            self._outbox.note("warning", "executor.gone", "the local executor died; waiting for the new one")
+            self._outbox.note("warning", "executor.gone", "the local executor died; waiting for it to restart")
 
     def from_executor(self, message: ExecutorToController, now: Milliseconds) -> None:
         """Handle a message from lrmd."""

@@ -102,7 +102,7 @@ class LocalFencer:
         """Answer a client's request to read or clean up the fencing history."""
         if request.cleanup:
             if not may_change_status(self._cib.document, Subject.of(user), request.target):
-                text = "the access lists do not let you clean up the history of fencing"
+                text = "permission denied: the ACLs do not allow you to clean up the fencing history"
                 return Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
             self._give(HistoryCleaned(request.target), now)
         shown = tuple(ShownRecord.of(record) for record in self.records(request.target))

@@ -135,6 +135,6 @@ def _decides(quorum: Quorum) -> bool:
 
 def in_words(message: ViewInstalled) -> str:
     """Describe a view for the log, such as `membership 3: n1, n2; lost n3`."""
-    parts = [f"view {message.view.number}: {', '.join(message.view.names)}"]
+    parts = [f"membership {message.view.number}: {', '.join(message.view.names)}"]
     parts += [f"{word} {', '.join(names)}" for word, names in (("lost", message.lost), ("left", message.left)) if names]
     return "; ".join(parts)

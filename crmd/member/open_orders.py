@@ -33,9 +33,9 @@ from lrmd.messages import (
 class Ending(Enum):
     """The further processing that an operation result needs."""
 
-    ANSWERED = "the DC was answered; it is no part of a history"
-    HISTORY = "it belongs into the CIB"
-    OWN = "the same, and this node ordered the operation itself"
+    ANSWERED = "reported to the DC and not recorded in the history"
+    HISTORY = "to be recorded in the CIB"
+    OWN = "requested by this node and to be recorded in the CIB"
 
 
 @dataclass(slots=True)
@@ -157,7 +157,7 @@ class OpenOrders:
                 continue
             del self._open[request]
             if entry.kind != "local":
-                self._answer(entry.key, "failed", "lost with the executor")
+                self._answer(entry.key, "failed", "the request was lost when the executor restarted")
         ours = {entry.key for entry in self._open.values()}
         self._adopted = {(one.transition_key, one.resource): one for one in running if one.transition_key not in ours}
 

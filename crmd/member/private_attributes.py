@@ -104,8 +104,10 @@ def excess(node: str, present: Mapping[str, str], name: str, value: str | None) 
     if value is None:
         return ""
     if name not in present and len(present) >= ATTRIBUTES_MAX:
-        return f"{node} has {len(present)} private attributes, and at most {ATTRIBUTES_MAX} are kept: delete some"
+        return (
+            f"{node} already has {len(present)} private attributes and the limit is {ATTRIBUTES_MAX}; delete some first"
+        )
     size = sum(len(key.encode()) + len(text.encode()) for key, text in {**present, name: value}.items())
     if size > BYTES_MAX:
-        return f"the private attributes of {node} would have {size} bytes, and at most {BYTES_MAX} are kept"
+        return f"the private attributes of {node} would take {size} bytes, but the limit is {BYTES_MAX}"
     return ""

@@ -194,7 +194,7 @@ class LocalStop:
         self._active, self._current, self._failed, self._leave = True, "", [], leave
         self._refused.clear()
         if count := len(self._left()):
-            text = f"stopping {count} resources here: {reason}"
+            text = f"stopping {count} {'resource' if count == 1 else 'resources'} on this node: {reason}"
             self._outbox.note("warning", "node.gives_up", text, resources=count)
         self._advance()
 
@@ -214,9 +214,12 @@ class LocalStop:
         failed = tuple(name for name in self._failed if name in self._resources.names())
         may_go_on = self._leave is not None
         if failed and not may_go_on:
-            reason = f"{', '.join(failed)} could not be stopped on a node that must not run it"
+            reason = f"{', '.join(failed)} could not be stopped, but must not keep running on this node"
             if self._refused.issuperset(failed):
-                reason = f"lrmd rejected the stop of {', '.join(failed)}. See its log for its own stop"
+                reason = (
+                    f"lrmd rejected the stop of {', '.join(failed)}. Check its log for whether it stopped "
+                    "the resources itself"
+                )
             self._outbox.note("critical", "node.stop_failed", reason)
             self._outbox.put(ToHeartbeat(Reset(reason)))
         self._outbox.put(EverythingStopped(failed, may_go_on))
