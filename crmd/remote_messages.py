@@ -1,7 +1,7 @@
-"""What a member and a remote machine tell each other over a link, which the member makes.
+"""The messages between a member and a remote node. The member opens the link.
 
-A link delivers in order, or ends. Its first message is `Knock`, `Claim`, `Trust` or `Inspect`. Orders and results are
-those of members (`crmd.peer_messages`): the member that holds the connection only passes them on.
+A link delivers messages in order or closes. Its first message is `Knock`, `Claim`, `Trust` or `Inspect`. Action
+requests and results are the same as for members (`crmd.peer_messages`), and the connection's owner only relays them.
 """
 
 from __future__ import annotations
@@ -13,140 +13,143 @@ import msgspec
 from crmd.peer_messages import FromMachine, ToMachine
 
 SILENCE_MIN_MS = 2000
-"""Controllers have no real-time priority, and so get more time than a short deadtime."""
+"""The minimum link timeout. Controllers lack real-time priority, so they need more than a short deadtime."""
 _TAKEOVER_MS = 6000
 _OWN_STOP_MS = 20_000
-"""What a machine has for its own stops where nothing fences, unless `stop-grace` is longer."""
+"""Without fencing, the time allowed for a remote node to stop its resources, unless `stop-grace` is longer."""
 REPLACED_MS = 10_000
-"""After this time the messaging layer kills a controller that hangs."""
+"""The time after which the supervisor kills a hung controller."""
 INSPECTION_S = 30
 INSPECTION_BYTES_MAX = 256 * 1024
 
 
 def silence_ms(deadtime_ms: int) -> int:
-    """After how long either end counts the other as not heard. So long a machine is sought, too."""
+    """Return the timeout for a silent link, which is also the time spent trying to reconnect."""
     return max(deadtime_ms, SILENCE_MIN_MS)
 
 
 def takeover_ms(deadtime_ms: int) -> int:
-    """How long after a split the half with quorum may need to take a machine from the other."""
+    """Return how long the quorate partition may need to take over a remote node after a network partition."""
     return silence_ms(deadtime_ms) + _TAKEOVER_MS
 
 
 def lease_ms(deadtime_ms: int) -> int:
-    """Where nothing fences: how long a machine goes on without an owner.
+    """Return how long a remote node keeps its resources running without an owner, if fencing is disabled.
 
-    Enough for another member to come, or another controller in the place of one that stands still.
+    This is long enough for another member to connect, or for a hung controller to be replaced.
     """
     return max(silence_ms(deadtime_ms), REPLACED_MS) + takeover_ms(deadtime_ms)
 
 
 def emptied_ms(deadtime_ms: int, stop_grace_ms: int) -> int:
-    """Where nothing fences: how long after the loss of its owner a machine is counted on to run nothing."""
+    """Return how long after losing its owner an unfenced remote node is assumed to have stopped its resources."""
     return silence_ms(deadtime_ms) + lease_ms(deadtime_ms) + max(stop_grace_ms, _OWN_STOP_MS)
 
 
 class Rank(IntEnum):
-    """What a member's quorum is worth."""
+    """The strength of a member's quorum, which a remote node uses to choose between competing owners."""
 
     NONE = 0
     SHARED = 1
-    """The other one of two nodes may have it as well."""
+    """The member has two-node quorum, which the other node may have at the same time."""
     MAJORITY = 2
 
 
 class Standing(msgspec.Struct, frozen=True):
-    """What speaks for a member."""
+    """A member's view and quorum strength, by which a remote node ranks competing owners."""
 
     member: str
     view: int
-    """0: it is in none."""
+    """The member's view number, or 0 if it has no view."""
     rank: Rank
 
 
 class Knock(msgspec.Struct, frozen=True, tag=True):
-    """Are you there? Answered with Here, except by a machine whose software is at its end. It changes nothing."""
+    """A reachability probe with no side effects. Answered with Here unless `remoted` is exiting."""
 
 
 class Claim(msgspec.Struct, frozen=True, tag=True):
-    """Let me be your owner. Answered with RemoteState or Owned."""
+    """A member's request to become the remote node's owner. Answered with RemoteState or Owned."""
 
     node: str
-    """What the cluster calls the machine."""
+    """The remote node's name in the cluster."""
     standing: Standing
     members: tuple[str, ...]
-    """Those of its view."""
+    """The members of the sender's view."""
     silence_ms: int
     resumes: bool = False
-    """No DC has ordered this: the member was the owner, and its link ended."""
+    """Whether the previous owner is reconnecting after a lost link, without a request from the DC."""
 
 
 class Beat(msgspec.Struct, frozen=True, tag=True):
-    """The owner's sign of life, from the first RemoteState on. Answered with Here."""
+    """The owner's keepalive, sent from the first RemoteState onwards. Answered with Here."""
 
     standing: Standing
     silence_ms: int
     lease_ms: int
-    """Stop everything when no beat has renewed it for so long; 0: go on for ever."""
+    """The node must stop all resources if the lease is not renewed within this time. 0 disables the lease."""
     renews: bool
-    """The owner's part of the cluster may run resources."""
+    """Whether this keepalive renews the lease, because the owner's partition may run resources."""
     in_maintenance: bool
 
 
 class TellState(msgspec.Struct, frozen=True, tag=True):
-    """There is another DC, or it has to know anew. Answered with RemoteState."""
+    """Ask the remote node to report its state again, for example for a new DC. Answered with RemoteState."""
 
 
 class Ordered(msgspec.Struct, frozen=True, tag=True):
-    """From the DC, which knows the RemoteState with this life and number. Dropped where there is a later one."""
+    """A relayed message from the DC. It is dropped if the node has sent a newer RemoteState than `join`."""
 
     join: tuple[int, int]
     message: ToMachine
 
 
 class Release(msgspec.Struct, frozen=True, tag=True):
-    """The connection is stopped in good order: what still runs is meant to."""
+    """The owner is stopping the connection cleanly. Resources that are still active must keep running."""
 
 
 class Here(msgspec.Struct, frozen=True, tag=True):
-    """Answer to Knock and Beat."""
+    """The remote node's reply to a reachability probe (Knock) or keepalive (Beat)."""
 
 
 class Owned(msgspec.Struct, frozen=True, tag=True):
-    """You are not the owner, or not any more. The link ends after it."""
+    """The remote node rejects or revokes the recipient's ownership, and then closes the link."""
 
     reason: str
-    """Names the one that is."""
+    """An explanation that names the current owner."""
 
 
 class ToolBytes(msgspec.Struct, frozen=True, tag=True):
-    """A request of a tool on the machine, or an answer; no payload: its connection has ended. For the shells alone."""
+    """A tunnelled request or reply of a tool on the remote node. It bypasses the cores.
+
+    An empty payload closes the channel.
+    """
 
     channel: int
     payload: bytes
 
 
 class Secrets(msgspec.Struct, frozen=True, tag=True):
-    """Values that are kept in files of the members, before an order that needs them. For the shells alone."""
+    """A resource's secret parameters, sent ahead of the action request that needs them. It bypasses the cores."""
 
     resource: str
     values: dict[str, str]
 
 
 class Trust(msgspec.Struct, frozen=True, tag=True):
-    """Take certificates of this authority for those of members. Answered with Trusted. For the shells alone."""
+    """Make the remote node trust a CA for member certificates. Answered with Trusted. It bypasses the cores."""
 
     authority: str
-    """Its certificate, as PEM."""
+    """The CA's certificate in PEM format."""
     alone: bool
-    """And of no other any more."""
+    """Whether to stop trusting all other CAs."""
 
 
 class Trusted(msgspec.Struct, frozen=True, tag=True):
     """Answer to Trust. The link ends after it."""
 
     trouble: str = ""
-    """Why it was not done."""
+    """The error message, or empty on success."""
 
 
 class Inspect(msgspec.Struct, frozen=True, tag=True):

@@ -1,7 +1,7 @@
-"""What the controller reads from the CIB and writes into it, by node names and typed values.
+"""The controller's typed interface to the CIB, addressed by node name.
 
-Reading goes by what the local replica has at the moment of the call; writing returns requests, which change nothing
-until they are carried out. Node ids are looked up (`node_numbers`).
+Read methods use the local replica's current document. Write methods only return requests, which change nothing until
+they are applied. `crmd.recorded.node_numbers` maps node names to IDs.
 """
 
 from __future__ import annotations
@@ -57,49 +57,49 @@ from pengine.graph import MAY_ARRIVE_FROM
 
 _WATCHDOG = "have-watchdog"
 _MARKS = {LEFT_RUNNING, OTHER_MANAGER}
-"""Node attributes that say that more may run on a node than its history knows."""
+"""The node attributes which indicate that a node may run resources that its history does not show."""
 SINGLE_LAST = "_last_0"
 
 
 class HasDocument(Protocol):
-    """A replica, as far as reading goes."""
+    """The read-only interface of a CIB replica."""
 
     @property
     def document(self) -> Document:
-        """The document now."""
+        """The current CIB."""
 
     @property
     def point(self) -> HistoryPoint:
-        """Where its history stands."""
+        """The replica's position in the CIB's history."""
 
 
 class NodeRow(msgspec.Struct, frozen=True):
-    """What the CIB says of a node."""
+    """A cluster node's `node_state` entry in the CIB."""
 
     id: str
     in_ccm: int
-    """Wall clock seconds since when it is a member of the view; 0: it is not."""
+    """The Unix time at which the node became a member, or 0 if it is not one."""
     online: int
-    """The same for its controller."""
+    """The Unix time at which the node's controller came online, or 0 if it is offline."""
     expected_member: bool
     pending: bool
-    """It takes part and is given nothing."""
+    """Whether the node has joined but may not start resources yet."""
 
     @property
     def held(self) -> bool:
-        """Whether that is because it is to be reset, and runs nothing."""
+        """Whether the node is idle and held back because of a pending fencing."""
         return self.pending and not self.in_ccm and bool(self.online)
 
 
 class CibView:
-    """The CIB as the controller sees it. `wall` and `voters` are kept up to date by the controller."""
+    """Reads the local CIB and builds requests to update it. The controller keeps `wall` and `voters` current."""
 
     def __init__(self, replica: HasDocument) -> None:
         self._replica = replica
         self.wall = 0
-        """Wall clock seconds now."""
+        """The current Unix time in seconds."""
         self.voters: tuple[str, ...] = ()
-        """Nodes that have a vote, as heartbeat said."""
+        """The voting nodes, as reported by the cluster stack."""
         self.numbers = NodeNumbers()
         self.engine: Engine = "heartbeat"
         self._options: ClusterOptions | None = None
@@ -112,15 +112,15 @@ class CibView:
 
     @property
     def document(self) -> Document:
-        """The document now."""
+        """The current CIB."""
         return self._replica.document
 
     def point(self) -> HistoryPoint:
-        """Where the replica's history stands."""
+        """Return the replica's position in the CIB's history."""
         return self._replica.point
 
     def options(self) -> ClusterOptions:
-        """The cluster's options, with defaults; read anew when their section changed (they are asked for often)."""
+        """Return the cluster options with defaults applied. The result is cached until `crm_config` changes."""
         document = self.document
         version = document.version.configuration
         if self._options is None or self._options_of is not document or self._options_version != version:
@@ -132,11 +132,11 @@ class CibView:
         return self._options
 
     def node_names(self) -> tuple[str, ...]:
-        """The cluster nodes of the configuration, in the document's order."""
+        """Return the names of the configured cluster nodes in document order."""
         return voters(self.document)
 
     def remote_nodes(self) -> dict[str, ConfiguredRemote]:
-        """The remote and guest nodes of the configuration; read anew when that changed."""
+        """Return the configured remote and guest nodes. The result is cached until the configuration changes."""
         document, known = self.document, self._remotes
         if known is None or known[0] is not document or known[1] != document.version.configuration:
             known = self._remotes = (document, document.version.configuration, remote_nodes(document))
@@ -147,19 +147,19 @@ class CibView:
         return remote_state(self.document, name) is not None or name in self.remote_nodes()
 
     def id_of(self, name: str) -> str:
-        """A node's id."""
+        """Return the CIB ID of the named node."""
         return self.numbers.id_of(self.document, name)
 
     def name_of(self, name: str) -> str:
-        """The name of a node that somebody calls by its name or its id."""
+        """Return a node's name, given its name or its ID."""
         return node_name(self.document, name)
 
     def node_rows(self) -> dict[str, NodeRow]:
-        """State of each cluster node that has one, by name."""
+        """Return the recorded state of each cluster node by name."""
         return {row.uname: _row(row) for row in node_states(self.document)}
 
     def node_row(self, name: str) -> NodeRow | None:
-        """That of one."""
+        """Return a cluster node's recorded state, or None if it has none."""
         states = node_states(self.document, name)
         return _row(states[-1]) if states else None
 
@@ -168,23 +168,23 @@ class CibView:
         return transient_values(self.document, self.id_of(name))
 
     def private(self, name: str) -> dict[str, str]:
-        """Those of them that are marked as private (`crmd.dc.private_changes`)."""
+        """Return a node's transient attributes that are marked as private (`crmd.dc.private_changes`)."""
         return transient_values(self.document, self.id_of(name), only_private=True)
 
     def history(self, name: str, resource: str = "") -> tuple[HistoryEntryView, ...]:
-        """What is recorded of a node's operations, of one resource or of all."""
+        """Return a node's operation history, for one resource or for all."""
         node_id = self.id_of(name)
         if resource:
             return resource_history(self.document, node_id, resource)
         return node_history(self.document, node_id)
 
     def newest_call_id(self, name: str, resource: str) -> int:
-        """The newest call id recorded of a resource on a node; 0 if there is none."""
-        # An operation that is under way has none yet (-1).
+        """Return the highest call ID in a resource's history on a node, or 0."""
+        # A pending operation has the call ID -1.
         return max([0, *(entry.call_id for entry in self.history(name, resource))])
 
     def has_single_result(self, name: str, resource: str) -> bool:
-        """Whether the result of an operation that is not a recurring one is recorded of a resource on a node."""
+        """Return whether a resource's history on a node contains a non-recurring operation."""
         return any(not entry.interval_ms for entry in self.history(name, resource))
 
     def is_same(self, name: str, result: Finished) -> bool:
@@ -196,7 +196,7 @@ class CibView:
         )
 
     def is_recorded(self, name: str, result: Finished) -> bool:
-        """Whether this result, or a later one in its place, is recorded."""
+        """Return whether the history contains this result or a later one that replaces it."""
         if self.is_same(name, result):
             return True
         operation = result.operation
@@ -211,10 +211,10 @@ class CibView:
     # writing: histories
 
     def record_result(self, name: str, result: Finished) -> list[Request]:
-        """Write one result.
+        """Return the requests that record an operation result.
 
-        One that was lost with its executor says only that nothing is known of the resource there: its history goes, so
-        that the policy engine has it probed. A stop that was lost so is no reason to fence the node.
+        If the result was lost with its executor, the resource's state is unknown. Its history is erased so that it is
+        probed. A stop that is lost in this way therefore does not cause fencing.
         """
         resource = result.operation.resource
         if result.exit_code == OcfExit.UNKNOWN:
@@ -226,15 +226,14 @@ class CibView:
         record = _record(name, result)
         requests = [*live_migrations.ended_by(self, name, result), *self._enter(name, result, record)]
         if result.operation.interval_ms and status.failed(record):
-            # It stands in the place of the last failure, and in its own still that it is under way.
+            # A failure goes into the last-failure entry, so the operation's own entry would stay pending.
             requests += self.delete_under_way(name, resource, result.operation.transition_key)
         if result.operation.action in CHANGES_STATE:
             return [*self._silenced(name, resource), *requests]
         return requests
 
     def _silenced(self, name: str, resource: str) -> list[Request]:
-        """Forget the monitors that are recorded as under way: what changed the resource's state has ended them, and
-        they have no result."""
+        """Return the requests that delete pending monitors, which a change of the resource's state has cancelled."""
         silenced = [
             entry.entry
             for entry in self.history(name, resource)
@@ -243,7 +242,7 @@ class CibView:
         return [status.delete_history_entry(self.id_of(name), resource, entry) for entry in silenced]
 
     def under_way(self, name: str, resource: str, transition_key: str) -> HistoryEntryView | None:
-        """What is recorded of an operation that has no result yet."""
+        """Return the pending history entry of the operation with this transition key, or None."""
         return next(
             (
                 entry
@@ -254,9 +253,9 @@ class CibView:
         )
 
     def delete_under_way(self, name: str, resource: str, transition_key: str) -> list[Request]:
-        """Forget an operation that was recorded as under way and has no result in its place.
+        """Return the requests that delete the pending entry of an operation that ended without a result.
 
-        What a single one was to change is not known then: the whole history goes, so that the resource is probed.
+        For a non-recurring operation the outcome is unknown, so the whole history is erased and the resource is probed.
         """
         entry = self.under_way(name, resource, transition_key)
         if entry is None:
@@ -266,7 +265,7 @@ class CibView:
         return [status.delete_history_entry(self.id_of(name), resource, entry.entry)]
 
     def record_under_way(self, name: str, operation: Operation, since: int) -> list[Request]:
-        """Write that an operation is under way, where its result will stand. `since`: wall clock seconds."""
+        """Return the requests that record an operation as pending since the Unix time `since`."""
         none_yet = Finished(
             0, -1, operation, None, status.PENDING_RC, OperationStatus.PENDING, "", "", since, since, 0, 0
         )  # fmt: skip
@@ -274,7 +273,7 @@ class CibView:
 
     def _enter(self, name: str, result: Finished, record: status.OperationRecord) -> list[Request]:
         operation = result.operation
-        # What another agent did under this name would be taken for this one's.
+        # Erase the history of a different agent under the same name, which would be attributed to this one.
         agent = recorded_agent(self.document, self.id_of(name), operation.resource)
         changed = agent is not None and agent != (
             operation.agent.standard,
@@ -285,10 +284,10 @@ class CibView:
         return [*requests, status.record_operation(self.id_of(name), _resource(result), record)]
 
     def replace_history(self, name: str, table: ResourceTable) -> list[Request]:
-        """Let a node's history be what its executor knows.
+        """Return the requests that replace a node's history with its executor's resource table.
 
-        Of a resource whose state it does not know, nothing is written, so that the policy engine has it probed before
-        it starts it anywhere: the last result there may be of a time before an operation that was lost.
+        A resource in an unknown state gets no history, because its last result may predate a lost operation. The
+        scheduler then probes it before starting it anywhere.
         """
         resources = []
         for state in table.resources:
@@ -304,13 +303,13 @@ class CibView:
         return [*self.delete_resource_history(name, resource), *role]
 
     def delete_resource_history(self, name: str, resource: str) -> list[Request]:
-        """Forget a resource on a node."""
+        """Return the requests that delete a resource's history on a node."""
         if not resource:
             return []
         return [*live_migrations.lost_with(self, name, resource), status.delete_history(self.id_of(name), resource)]
 
     def delete_operation(self, name: str, resource: str, operation: str, interval_ms: int) -> list[Request]:
-        """Forget a recurring operation that was cancelled, its last failure too."""
+        """Return the requests that delete a cancelled recurring operation and its last failure from the history."""
         node_id = self.id_of(name)
         return [
             status.delete_history_entry(node_id, resource, entry.entry)
@@ -321,9 +320,10 @@ class CibView:
     # writing: attributes
 
     def set_transient(self, name: str, attribute: str, value: str, *, private: bool = False) -> list[Request]:
-        """Set a transient attribute; `value++` and `value+=N` count from 0 where there is none.
+        """Return the requests that set a transient attribute. `value++` and `value+=N` start from 0.
 
-        What another program has written under ids of its own is replaced: of two values one would not count.
+        A copy that another program wrote under a different ID is deleted, because only one of two values would take
+        effect.
         """
         node_id, present = self.id_of(name), self.transient(name).get(attribute)
         requests = []
@@ -335,12 +335,14 @@ class CibView:
         return [*requests, status.set_transient_attribute(node_id, attribute, value, private=private)]
 
     def set_private(self, name: str, attributes: dict[str, str]) -> list[Request]:
-        """Enter private attributes of a node, for members that can't keep them elsewhere."""
+        """Return the requests that store a node's private attributes in the CIB, for members that run an
+        older release.
+        """
         node_id = self.id_of(name)
         return [status.set_transient_attribute(node_id, *pair, private=True) for pair in attributes.items()]
 
     def delete_transient(self, name: str, attributes: Iterable[str]) -> list[Request]:
-        """Delete transient attributes, whoever wrote them."""
+        """Return the requests that delete transient attributes, including those that other programs wrote."""
         node_id = self.id_of(name)
         foreign = foreign_names(self.document, node_id)
         return [
@@ -349,7 +351,7 @@ class CibView:
         ]
 
     def replace_transient(self, name: str, attributes: dict[str, str]) -> list[Request]:
-        """Let a node's transient attributes be these; what is marked as private stays so."""
+        """Return the requests that replace a node's transient attributes. Private attributes stay marked as private."""
         if attributes and self.transient(name) == attributes:
             return []
         node_id, private = self.id_of(name), self.private(name)
@@ -371,7 +373,7 @@ class CibView:
         set_name: str = "",
         private: bool = False,
     ) -> list[Request]:
-        """Set an attribute of a node, or with None delete it; a permanent one is part of the configuration."""
+        """Return the requests that set a permanent or transient node attribute, or delete it if `value` is None."""
         if not permanent:
             return (
                 self.delete_transient(name, (attribute,))
@@ -387,7 +389,7 @@ class CibView:
         if entry is None:
             is_voteless = self.is_remote(name) or name in bundle_nodes(self.document)
             requests.append(add_remote_node(name) if is_voteless else add_node(node_id, name))
-        # A tool of another program may have set it in a set of its own: one of two values would not count.
+        # Another tool may have put the attribute in its own set. Update it there, or one value would hide the other.
         places = [] if set_name else attribute_places(self.document, node_id, attribute)
         if places:
             return [set_node_attribute(node_id, attribute, value, *place) for place in places]
@@ -398,10 +400,10 @@ class CibView:
         return self.delete_transient(name, failures_of(self.transient(name), resource, operation, interval_ms))
 
     def ask_to_leave(self, name: str) -> list[Request]:
-        """A node wants to leave: its resources are to be moved away. Since when is kept where it is known.
+        """Return the request that sets a node's `shutdown` attribute, keeping any existing timestamp.
 
-        It is written even where the document has it already, since what goes before in the same change may replace
-        the node's attributes.
+        It is written even if it is already set, because an earlier request in the same write may replace the node's
+        attributes.
         """
         since = self.transient(name).get(SHUTDOWN, "0")
         return [status.set_transient_attribute(self.id_of(name), SHUTDOWN, since if since != "0" else str(self.wall))]
@@ -409,19 +411,21 @@ class CibView:
     # writing: nodes
 
     def left_running(self) -> tuple[LeftRunningMark, ...]:
-        """What nodes left running when they stopped."""
+        """Return the marks of the resources that stopped nodes left running."""
         return marks(nodes(self.document))
 
     def leave_running(self, name: str, resources: tuple[LeftResource, ...]) -> list[Request]:
-        """Mark what a node leaves running."""
+        """Return the requests that record which resources a node leaves running."""
         return self.set_attribute(name, LEFT_RUNNING, to_text(resources), permanent=True)
 
     def under_other_manager(self) -> dict[str, dict[str, str]]:
-        """The nodes on which another cluster manager runs, with the attributes they have there."""
+        """Return the nodes that are marked as running another cluster manager, with the attributes in each mark."""
         return other_manager.marked(nodes(self.document))
 
     def clear_marks(self, names: Iterable[str]) -> list[Request]:
-        """It is known what runs on these nodes: take away what says that it may be more."""
+        """Return the requests that delete the left-running and other-manager marks of nodes whose state is
+        now known.
+        """
         marked = {node.uname: node for node in nodes(self.document) if _MARKS & node.attributes.keys()}
         return [
             delete_node_attribute(marked[name].id, mark)
@@ -431,23 +435,23 @@ class CibView:
         ]
 
     def take_settings(self, settings: ClusterSettings) -> None:
-        """The messaging layer says what it is, and which ids its nodes have."""
+        """Store the cluster stack's type and node IDs."""
         self.engine, self.numbers.of_ring = settings.engine, dict(settings.node_ids)
 
     def give_numbers(self, members: Iterable[str]) -> None:
-        """Let nodes that have no id yet have numbers from now on: those with a vote, and these."""
+        """Assign numeric IDs to the voters and the given members that have no ID yet."""
         self.numbers.give(self.document, (*self.voters, *members))
 
     def missing_nodes(self) -> list[Request]:
-        """Enter the nodes that have a vote and are not in the configuration."""
+        """Return the requests that add the missing voters to the configuration."""
         listed = {node.uname for node in nodes(self.document)}
         return [add_node(self.id_of(name), name) for name in self.voters if name not in listed]
 
     def stray_states(self) -> list[Request]:
-        """Let the state of each node stand under the id that the configuration gives it.
+        """Return the requests that move each node's state to the node's configured ID.
 
-        Who is not configured yet has a state already, and may be entered by hand with any id. Without its state the
-        policy engine would take a node that is well for one that never came up.
+        A member has a state before it is configured, and an administrator may then add it with any ID. Without its
+        state, the scheduler would treat a healthy node as never seen.
         """
         ids = {node.uname: node.id for node in nodes(self.document)}
         rows = [(name, row.id) for name, row in self.node_rows().items()]
@@ -455,7 +459,7 @@ class CibView:
         return [request for old, new in strays for request in status.move_node_state(self.document, old, new)]
 
     def missing_marks(self) -> list[Request]:
-        """Enter what the cluster runs on and the DC's version, where the configuration says otherwise."""
+        """Return the requests that update the cluster-infrastructure and dc-version properties."""
         marks = {"cluster-infrastructure": NAME, "dc-version": VERSION}
         if self.engine == "corosync":
             marks = {"cluster-infrastructure": self.engine, "dc-version": VERSION + VERSION_ENDING}
@@ -463,34 +467,39 @@ class CibView:
         return [set_property(name, value) for name, value in marks.items() if present.get(name) != value]
 
     def missing_watchdog(self) -> list[Request]:
-        """Enter that nodes have a watchdog that can be counted on, which the policy engine takes for a device."""
+        """Return the request that sets have-watchdog if it is needed.
+
+        The scheduler treats a watchdog as a fence device.
+        """
         options = self.options()
         known = is_true(options.values.get(_WATCHDOG, ""))
         return [] if known or not options.watchdog_timeout_ms else [set_property(_WATCHDOG, "true")]
 
     def outdated_watchdog(self) -> list[Request]:
-        """Enter that no watchdog counts, where the configuration still says so: nothing else might be able to fence."""
+        """Return the request that clears have-watchdog after watchdog fencing was disabled, as there may be
+        no device.
+        """
         options = self.options()
         known = is_true(options.values.get(_WATCHDOG, ""))
         return [set_property(_WATCHDOG, "false")] if known and not options.watchdog_timeout_ms else []
 
     def dc(self, name: str, quorate: bool) -> list[Request]:
-        """Write who is DC and whether the view has quorum, for the policy engine."""
+        """Return the request that records the DC and the quorum state for the scheduler."""
         return [status.update_cib_attributes(have_quorum="1" if quorate else "0", dc_uuid=self.id_of(name))]
 
     def member_joined(self, name: str) -> list[Request]:
-        """A member takes part; times that are recorded stay."""
+        """Return the request that records a member as joined, keeping any existing timestamps."""
         return [self._present(name, join="member", expected="member")]
 
     def member_waits(self, name: str) -> list[Request]:
-        """A member takes part and is to be given nothing yet."""
+        """Return the request that records a member as pending, so that it gets no resources yet."""
         return [self._present(name, join="pending")]
 
     def member_held(self, name: str, *, idle: bool) -> list[Request]:
-        """A member is to be reset: it is given nothing new.
+        """Return the request that records a member as held back by a pending fencing.
 
-        `idle`: nothing runs there. Then it does not count as a member, although its controller is there: for a member
-        the policy engine would wait, and start nothing anywhere that was not looked for there.
+        An `idle` node is recorded as outside the membership although its controller runs. Otherwise the scheduler would
+        start no resource anywhere until it had been probed on that node.
         """
         if not idle:
             return [self._present(name, join="pending", expected="member")]
@@ -505,30 +514,30 @@ class CibView:
         return self._update(name, in_ccm=since, crmd=online, join=join, expected=expected)
 
     def member_gone(self, name: str, *, clean: bool) -> list[Request]:
-        """A node is not in the view; `clean`: it said that nothing runs there and left, or was given nothing.
+        """Return the request that records a node as absent. `clean` means that it left cleanly or never ran a resource.
 
-        That of one that is held back is for the DC to know, not for whoever finds the record later.
+        A held node that is not `clean` is recorded as unclean. Only the current DC can judge whether it was idle.
         """
         row = self.node_row(name)
         doubtful = "member" if row is not None and row.held else None
         return [self._update(name, in_ccm=0, crmd=0, join="down", expected="down" if clean else doubtful)]
 
     def controller_gone(self, name: str, *, let_go: bool) -> list[Request]:
-        """A node is in the view, but nobody takes orders there.
+        """Return the request that records a member as having no controller.
 
-        What runs there is not known. It was to be a member, so the policy engine calls it unclean; unless it was
-        `let_go` with nothing left to stop.
+        The state of its resources is unknown, so the scheduler treats it as unclean, unless the DC had already `let_go`
+        of it in a shutdown.
         """
         row = self.node_row(name)
         since = row.in_ccm if row is not None and row.in_ccm else self.wall
         return [self._update(name, in_ccm=since, crmd=0, join="down", expected="down" if let_go else "member")]
 
     def expect_down(self, name: str) -> list[Request]:
-        """A member has nothing left to do and will leave."""
+        """Return the request that records a member as expected to leave, after its shutdown has completed."""
         return [self._update(name, expected="down")]
 
     def fenced(self, name: str) -> list[Request]:
-        """A node is known to be down: nothing that was recorded of it holds any more."""
+        """Return the requests that record a node as fenced and delete its history and transient attributes."""
         node_id = self.id_of(name)
         return [
             self._update(name, in_ccm=0, crmd=0, join="down", expected="down"),
@@ -538,11 +547,11 @@ class CibView:
         ]
 
     def takes_histories_along(self, name: str) -> bool:
-        """Whether `fenced` lets other nodes' histories go too: those of where its guests were to migrate."""
+        """Return whether `fenced` also erases histories on the targets of the node's live migrations."""
         return bool(live_migrations.lost_with(self, name))
 
     def unfenced(self, name: str, digests_all: str, digests_secure: str) -> list[Request]:
-        """A node has its disks and ports back, by devices with these parameters."""
+        """Return the requests that record a node as unfenced, with the digests of the devices' parameters."""
         known = {UNFENCED: str(self.wall), DIGESTS_ALL: digests_all, DIGESTS_SECURE: digests_secure}
         return [
             status.set_transient_attribute(self.id_of(name), attribute, value) for attribute, value in known.items()
@@ -563,7 +572,7 @@ class CibView:
 
 
 def _first(value: str) -> str:
-    """A value that counts, where there is nothing to count on."""
+    """Return an attribute's initial value, treating `value++` and `value+=N` as increments from 0."""
     return "1" if value == "value++" else value.removeprefix("value+=")
 
 
@@ -599,7 +608,7 @@ def _record(name: str, result: Finished) -> status.OperationRecord:
         exec_ms=result.exec_ms,
         queue_ms=result.queue_ms,
         digest=operation_digest(attributes, interval_ms),
-        # a recurring operation is simply begun anew when parameters change: only single ones tell what needs a restart
+        # A recurring operation is simply restarted if parameters change, so it needs no restart digest.
         restart_digest=restart_digest(attributes, interval_ms, restart) if reloads else "",
         force_restart=restart if reloads else (),
         secure_digest=secure_digest(attributes, interval_ms, private) if private else "",

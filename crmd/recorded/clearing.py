@@ -1,8 +1,8 @@
-"""What goes from the CIB when failures of a resource are forgotten, or all that is known of it (pure functions).
+"""Builds the CIB requests that clear a resource's failures or delete all of its state.
 
-The policy engine asks for the first (`clear_failcount`) where failures no longer tell anything: a parameter was
-corrected, or failure-timeout is over. The recorded failure by itself can keep the resource off a node (an agent said
-"not configured" or "not installed"), so that it would never be tried again.
+The scheduler clears failures (`clear_failcount`) when a parameter was corrected or failure-timeout has expired. The
+recorded failure must be deleted too, because an error such as "not configured" or "not installed" bans the resource by
+itself.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from crmd.recorded.cib_view import CibView
 
 
 def forget_last_failure(cib: CibView, node: str, resource: str) -> list[Request]:
-    """Delete the failure of a resource that is kept in the history of a node; nothing where none is.
+    """Return the requests that delete a resource's last failure from a node's history.
 
-    Where a monitor failed and nothing was done about it, the whole history goes, so that the resource is looked for:
-    the result before would say that all is well, and the monitor tells only what is new.
+    If a monitor failed and no recovery followed, the whole history is erased so that the resource is probed. The
+    preceding result would show it as healthy, and the monitor only reports changes.
     """
     requests: list[Request] = []
     for name in dict.fromkeys((resource, base_name(resource))):
@@ -35,10 +35,10 @@ def forget_last_failure(cib: CibView, node: str, resource: str) -> list[Request]
 
 
 def forget_resource(cib: CibView, node: str, resource: str) -> list[Request]:
-    """Delete the history of a resource on a node.
+    """Return the requests that delete a resource's history on a node.
 
-    Of one that is no longer configured the fail counts and promotion scores go as well: they would be taken for those
-    of the next resource of that name.
+    For a deleted resource, they also delete the fail counts and promotion scores, which a new resource with the same
+    name would inherit.
     """
     requests = cib.delete_resource_history(node, resource)
     if is_configured(cib, resource):
@@ -48,12 +48,12 @@ def forget_resource(cib: CibView, node: str, resource: str) -> list[Request]:
 
 
 def is_configured(cib: CibView, resource: str) -> bool:
-    """Say whether there is a primitive of this name, which may be that of an instance."""
+    """Return whether a primitive, or the primitive of a clone instance, is configured."""
     return base_name(resource) in configured_names(cib)
 
 
 def configured_names(cib: CibView) -> set[str]:
-    """Those of all primitives, with those that the cluster makes for guests and bundles."""
+    """Return the names of all primitives, including the implicit ones of guest nodes and bundles."""
     made = (name for parts in bundle_parts(cib.document).values() for name in parts)
     return {*(entry.id for entry in resources(cib.document)), *cib.remote_nodes(), *made}
 

@@ -1,6 +1,6 @@
-"""Operations of `ocf:pacemaker:remote`, which a controller carries out itself, and what their results tell the DC.
+"""Encodes why a remote node connection (`ocf:pacemaker:remote`) ended in the result of its operation.
 
-The news stands where an agent's output would. So it is kept and sent until it is recorded, like every result.
+The reason takes the place of an agent's output, so it reaches the DC as reliably as any other result.
 """
 
 from __future__ import annotations
@@ -16,24 +16,24 @@ CONNECTS = ("start", "migrate_from")
 
 
 class News(Enum):
-    """How it came that a member does not hold a connection any more, or never got it."""
+    """The reason why a member's connection to a remote node ended or could not be established."""
 
     RELEASED = "released"
-    """It was stopped, and the machine was told."""
+    """The connection was stopped and the remote node was notified."""
     GIVEN_UP = "given-up"
-    """It was stopped or has moved; nothing follows for the machine."""
+    """The connection was stopped or migrated, with no consequence for the remote node."""
     UNREACHED = "unreached"
-    """No member reaches the machine."""
+    """No member can reach the remote node."""
     ELSEWHERE = "elsewhere"
-    """Other members reach it."""
+    """Only other members can reach the remote node."""
     OWNED = "owned"
-    """It answers, and has another owner."""
+    """The remote node is reachable but has another owner."""
     STRANGER = "stranger"
-    """It was never up, and what answers is no machine of this cluster."""
+    """The node was not up, and the machine at its address does not belong to this cluster."""
 
 
 class Told(NamedTuple):
-    """The news of a result."""
+    """The reason why a connection ended, and the members that can still reach the remote node."""
 
     news: News
     reached_by: tuple[str, ...] = ()
@@ -46,16 +46,16 @@ _BY_WORD = {each.value: each for each in News}
 
 
 def told_by(result: Finished) -> Told | None:
-    """The news of a connection's result; None where it has none."""
+    """Parse the reason why a connection ended from an operation result, or return None."""
     word, *members = result.output.split(" ")
     return Told(_BY_WORD[word], tuple(members)) if word in _BY_WORD else None
 
 
 def is_of_guest(operation: Operation) -> bool:
-    """Whether the machine runs in a resource, and so is reached from where that is."""
+    """Return whether the connection leads to a guest node, which is reached from the host that runs it."""
     return "CRM_meta_container" in operation.meta
 
 
 def is_of_bundle(operation: Operation) -> bool:
-    """Whether it is a bundle's connection, which needs no link: the host's executor runs the agents."""
+    """Return whether the connection belongs to a bundle. It needs no link, as the host's executor runs the agents."""
     return BUNDLE_HOST in operation.meta

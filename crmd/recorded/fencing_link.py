@@ -1,5 +1,4 @@
-"""Between the fencer, the executor and the configuration: devices out of the CIB, agents run by lrmd (pure functions
-and the book of agents that run)."""
+"""Adapts the fencer to the CIB and the executor: reads the configured devices and tracks fence agent calls in lrmd."""
 
 from __future__ import annotations
 
@@ -15,13 +14,13 @@ from stonith.events import AgentRan, DevicesChanged, RunAgent
 from stonith.hosts import static_names
 
 SELF_FENCING = "fence_watchdog"
-"""The agent of a device that stands for the nodes' own watchdogs. It is never run: it only names nodes."""
+"""The agent that represents the nodes' own watchdogs. It is never run, and only lists the nodes that self-fence."""
 
 
 def devices_of(document: Document, *, concurrent: bool, watchdog_ms: int = 0) -> DevicesChanged:
-    """The fencing devices and levels of the configuration; levels by attribute are spelled out by node.
+    """Return the configured fence devices and levels, expanding attribute-based levels to node names.
 
-    `concurrent` and `watchdog_ms` are the cluster's options concurrent-fencing and fencing-watchdog-timeout.
+    `concurrent` and `watchdog_ms` are the cluster options concurrent-fencing and fencing-watchdog-timeout.
     """
     every = _enabled_devices(document)
     own = [static_names(device) for device in every if device.agent == SELF_FENCING]
@@ -39,7 +38,7 @@ def watchdog_devices(document: Document) -> list[Device]:
 
 
 def _enabled_devices(document: Document) -> list[Device]:
-    # Who stops a device does not want it to be used, and may know that its answers can't be trusted.
+    # A stopped device must not be used. The administrator may know that its results cannot be trusted.
     every = [device for device in fencing_devices(document) if device.meta.get("target-role", "").lower() != "stopped"]
     return [Device(each.id, each.type, each.parameters, each.meta.get("provides", "").lower()) for each in every]
 
@@ -53,7 +52,7 @@ def device_query(document: Document, question: Question, name: str, timeout_ms: 
 
 
 def _levels(level: FencingLevel, known: tuple[ConfiguredNode, ...]) -> Iterable[TopologyLevel]:
-    """A configured level in the fencer's terms. A node by name or pattern need not be configured to be meant."""
+    """Convert a configured fencing level for the fencer. A name or pattern may also match unconfigured nodes."""
     if level.target:
         yield TopologyLevel(level.target, level.index, level.devices)
     elif level.target_pattern:
@@ -65,28 +64,28 @@ def _levels(level: FencingLevel, known: tuple[ConfiguredNode, ...]) -> Iterable[
 
 
 class AgentRuns:
-    """Fence agents that lrmd runs for the fencer: request numbers there, run numbers here."""
+    """Maps the fencer's run numbers to lrmd's request numbers for the fence agent calls in progress."""
 
     def __init__(self) -> None:
         self._runs: dict[int, RunAgent] = {}
         self._requests: dict[int, int] = {}
 
     def begin(self, request: int, effect: RunAgent) -> RunOnce:
-        """The message that runs an agent."""
+        """Register a fence agent call and return the lrmd message that starts it."""
         self._runs[request] = effect
         self._requests[effect.run] = request
         agent = AgentName("stonith", "", effect.agent)
         return RunOnce(request, agent, effect.action, effect.timeout_ms, effect.parameters, effect.device)
 
     def request_of(self, run: int) -> int | None:
-        """The request of a run that is given up; it is forgotten."""
+        """Stop tracking an abandoned agent call and return its lrmd request number, if any."""
         request = self._requests.pop(run, None)
         if request is not None:
             self._runs.pop(request, None)
         return request
 
     def ran(self, answer: Ran, wall: int) -> AgentRan | None:
-        """lrmd's answer in the fencer's terms; None if it is not about a fence agent."""
+        """Convert lrmd's reply into a fencer event, or return None if it belongs to no tracked call."""
         run = self._runs.pop(answer.request, None)
         if run is None:
             return None
@@ -98,6 +97,6 @@ class AgentRuns:
         return AgentRan(run.run, code, answer.output, errors, WallSeconds(wall))
 
     def lost(self) -> None:
-        """lrmd died and all agents with it."""
+        """Discard all tracked calls after lrmd has died."""
         self._runs.clear()
         self._requests.clear()

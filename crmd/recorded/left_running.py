@@ -1,14 +1,14 @@
-"""What a node left running when its cluster software was stopped, and what that forbids meanwhile (pure functions).
+"""Records the resources that a stopped node left running, and prevents starting them elsewhere.
 
-A resource that is not managed (maintenance, is-managed=false, a stop that failed and blocks) is left alone when its
-node stops in good order. The node's last word about it is a mark: a node attribute in the configuration, on the disks
-of whoever keeps configuration changes before the node says goodbye.
+A clean shutdown does not stop unmanaged resources (maintenance, is-managed=false, or blocked by a failed stop). The
+node lists them in a *mark*, a permanent node attribute that is acknowledged before it announces its leave.
 
-Safety: the policy engine takes a node that said goodbye for one on which nothing runs, and so may order the resource
-elsewhere as soon as it is managed again. The DC withholds that. Whoever is DC with quorum has the mark, because an
-acknowledged change of the configuration is in every later view with quorum. The mark goes when a device or a person has
-confirmed that the node is off, or when the node is a member again and the cluster came to rest: then every resource was
-probed there, and the history says what runs.
+The scheduler assumes that a node that left cleanly runs nothing, and would start such a resource elsewhere once it is
+managed again. The DC withholds that start. Every quorate DC has the mark, because an acknowledged configuration change
+is present in every later quorate view.
+
+The mark is removed when the node is fenced or confirmed as down. It is also removed when the node has rejoined and the
+cluster is idle, because all resources have then been probed there.
 """
 
 from __future__ import annotations
@@ -30,24 +30,24 @@ _ACTIVATES = ("start", "migrate_from")
 
 
 class LeftResource(msgspec.Struct, frozen=True):
-    """One resource that goes on without the cluster's software."""
+    """A resource that keeps running while its node's cluster software is stopped."""
 
     id: str
-    """As operations name it."""
+    """The resource's name as used in operations."""
     promoted: bool = False
     score: str = ""
-    """Its promotion score there, which ends with the node's membership; empty: none."""
+    """The resource's promotion score on the node, if any. It would otherwise be lost when the node leaves."""
 
 
 class LeftRunningMark(msgspec.Struct, frozen=True):
-    """What one node left running."""
+    """The resources that one node left running."""
 
     node: str
     resources: tuple[LeftResource, ...]
 
 
 def to_text(resources: Iterable[LeftResource]) -> str:
-    """The attribute's value: `vip,fs,db=promoted/100`."""
+    """Format resources as the value of the left-running attribute, such as `vip,fs,db=promoted/100`."""
     return ",".join(
         each.id + (f"={_PROMOTED if each.promoted else ''}/{each.score}" if each.promoted or each.score else "")
         for each in resources
@@ -55,7 +55,7 @@ def to_text(resources: Iterable[LeftResource]) -> str:
 
 
 def from_text(text: str) -> tuple[LeftResource, ...]:
-    """Read the attribute's value. People can write it as well: every word names a resource, whatever else it says."""
+    """Parse the left-running attribute. It may be written by hand, so even a malformed word names a resource."""
     found = []
     for word in text.replace(",", " ").split():
         name, _, rest = word.partition("=")
@@ -66,25 +66,25 @@ def from_text(text: str) -> tuple[LeftResource, ...]:
 
 
 def marks(nodes: Iterable[ConfiguredNode]) -> tuple[LeftRunningMark, ...]:
-    """All marks of the configuration."""
+    """Return the left-running marks of all configured nodes."""
     read = (LeftRunningMark(node.uname, from_text(node.attributes.get(LEFT_RUNNING, ""))) for node in nodes)
     return tuple(mark for mark in read if mark.resources)
 
 
 class Withheld(msgspec.Struct, frozen=True):
-    """A resource that is not started, or not promoted, because of a mark."""
+    """A resource whose start or promotion is blocked because a stopped node left it running."""
 
     resource: str
     node: str
-    """Which left it running."""
+    """The node that left the resource running."""
 
 
 def withhold(
     graph: Graph, present: tuple[LeftRunningMark, ...], cluster_size: int
 ) -> tuple[Graph, tuple[Withheld, ...]]:
-    """Take out of a graph what the marks forbid, with all that waits for it; and what was forbidden.
+    """Remove the actions that the marks forbid, and their dependents. Return the graph and the blocked resources.
 
-    `present` are the marks of nodes that are not here, `cluster_size` is the number of configured nodes.
+    `present` holds the marks of the absent nodes, and `cluster_size` is the number of configured nodes.
     """
     if not present:
         return graph, ()
@@ -102,13 +102,13 @@ def withhold(
 
 
 def without_starts(graph: Graph, cluster_size: int) -> Graph:
-    """The graph while anything may run on some node: without what must not be started or promoted twice."""
+    """Return the graph without the starts and promotions that are unsafe while a node's state is unknown."""
     gone = {action.id for action in activations(graph, cluster_size)}
     return without(graph, gone) if gone else graph
 
 
 def activations(graph: Graph, cluster_size: int) -> list[Action]:
-    """The starts and promotions that must not be done twice."""
+    """Return the starts and promotions that are unsafe if the resource is already active on another node."""
     return [
         action
         for synapse in graph.synapses
@@ -119,7 +119,7 @@ def activations(graph: Graph, cluster_size: int) -> list[Action]:
 
 
 def sentence(withheld: tuple[Withheld, ...]) -> str:
-    """What people are told."""
+    """Return the status notice for resources that are blocked by a left-running mark."""
     by_node: dict[str, list[str]] = {}
     for each in withheld:
         by_node.setdefault(each.node, []).append(each.resource)
@@ -147,9 +147,9 @@ def _forbidden(action: Action, present: tuple[LeftRunningMark, ...], cluster_siz
 
 
 def _may_run_beside(action: Action, cluster_size: int) -> bool:
-    """Whether an instance of the same name may run on several nodes: a clone's that has one for each of them.
+    """Return whether the action starts an instance of an anonymous clone that may run on every node.
 
-    Where there are fewer instances than nodes, the one that was left may be the last that is allowed.
+    With a lower clone-max, starting another instance could exceed the limit.
     """
     limit = meta(action, "clone_max")
     return (
@@ -161,7 +161,7 @@ def _may_run_beside(action: Action, cluster_size: int) -> bool:
 
 
 def without(graph: Graph, gone: set[int]) -> Graph:
-    """The graph without these actions and all that can't happen without them; `gone` grows by those."""
+    """Return the graph without the given actions and their dependents. The dependents are added to `gone`."""
     needed_by: dict[int, list[Synapse]] = {}
     for synapse in graph.synapses:
         for needed in synapse.inputs:
@@ -174,6 +174,6 @@ def without(graph: Graph, gone: set[int]) -> Graph:
             waiting += new
     kept = tuple(synapse for synapse in graph.synapses if not any(action.id in gone for action in synapse.actions))
     lighter = copy(graph)
-    # Points that others wait for are nothing to do by themselves.
+    # A graph that has only pseudo-actions left is empty.
     lighter.synapses = kept if any(action.kind != PSEUDO_EVENT for each in kept for action in each.actions) else ()
     return lighter

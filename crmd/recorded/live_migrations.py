@@ -1,9 +1,12 @@
-"""Keeps the record of live migrations plain: what is over leaves the history (pure functions).
+"""Removes finished live migrations from the operation history.
 
-`migrate_to` and `migrate_from` have entries of their own, which no later operation replaces. An arrival is over with
-the next stop on its node. A departure is over when its source has gone on, and its target has confirmed the arrival, or
-that nothing is there. The DC knows that as it records; from the histories alone it can't always be told later
-(`pengine.status.migration_history`). A step that failed stays, so that people see it; a departure loses its target.
+`migrate_to` and `migrate_from` have their own history entries, which no later operation replaces. A `migrate_from` is
+finished by the next stop on its node. A `migrate_to` is finished when the source has run a later operation, and the
+target has confirmed that the resource arrived or is absent.
+
+The DC knows this while it records the results, but it cannot always be deduced later
+(`pengine.status.migration_history`). A failed step stays visible to users, though a failed `migrate_to` loses its
+target.
 """
 
 from __future__ import annotations
@@ -26,30 +29,30 @@ _DEPARTURE, _ARRIVAL = "migrate_to", "migrate_from"
 
 
 class Histories(Protocol):
-    """The CIB, as far as it is read here."""
+    """The part of `CibView` that is needed to read operation histories."""
 
     def node_names(self) -> tuple[str, ...]:
-        """The cluster nodes."""
+        """Return the names of the cluster nodes."""
 
     def remote_nodes(self) -> Collection[str]:
         """Return the names of the remote and guest nodes."""
 
     def id_of(self, name: str) -> str:
-        """A node's id."""
+        """Return the CIB ID of the named node."""
 
     def history(self, name: str, resource: str = "") -> tuple[HistoryEntryView, ...]:
-        """What is recorded of a node's operations, of one resource or of all."""
+        """Return a node's operation history, for one resource or for all."""
 
 
 def ended_by(cib: Histories, node: str, result: Finished) -> list[Request]:
-    """What goes from the histories before a result is written."""
+    """Return the requests that remove the migration entries that a result finishes. Apply them before the result."""
     operation = result.operation
     if operation.interval_ms or operation.action == _DEPARTURE:
         return []
     here = cib.history(node, operation.resource)
     if not here:
         return []
-    # The names in an announcement would outlast the result that is written over it.
+    # The source and target in a migration announcement would survive in the result that overwrites it.
     announced = [each for each in here if each.migrate_source and each.entry.endswith("_last_0")]
     requests = [_delete(cib, node, each) for each in announced if operation.action != _ARRIVAL]
     stopped = operation.action == "stop" and result.succeeded
@@ -72,7 +75,9 @@ def _may_be_target(history: Sequence[HistoryEntryView]) -> bool:
 
 
 def _stopped(cib: Histories, node: str, before: list[HistoryEntryView]) -> list[Request]:
-    """A stop ends the arrival on its node, and the departure of which the target's own history tells."""
+    """Return the requests that end a node's `migrate_from`, and any `migrate_to` that its target confirms, on
+    a stop.
+    """
     requests: list[Request] = []
     for entry in before:
         if entry.operation == _ARRIVAL and _went_well(entry):
@@ -85,7 +90,10 @@ def _stopped(cib: Histories, node: str, before: list[HistoryEntryView]) -> list[
 
 
 def _answered(cib: Histories, target: str, resource: str, sources: Sequence[str]) -> list[Request]:
-    """A node says what it has of a resource: that ends the departures to it after which their sources have gone on."""
+    """Return the requests that end migrations to a target that has reported the resource's state.
+
+    Only migrations whose source has since run another operation are ended.
+    """
     requests: list[Request] = []
     for source in sources:
         there = cib.history(source, resource) if source != target else ()
@@ -101,19 +109,20 @@ def _answered(cib: Histories, target: str, resource: str, sources: Sequence[str]
 
 
 def lost_with(cib: Histories, source: str, resource: str = "") -> list[Request]:
-    """What has to go with a node's history, of one resource or of all.
+    """Return the requests that erase the migration targets' histories when the source's history is deleted.
 
-    A departure that nobody announced is all that says that its target's history is out of date. That goes too, so that
-    the resource is probed there. An announcement or an early stop says so itself, and stays: a probe may come too soon.
+    An unannounced `migrate_to` is the only evidence that the target's history is outdated, so the target must be
+    probed. A target that recorded an announcement or an early stop keeps its history, because a probe could be
+    premature.
     """
     departures = [entry for entry in cib.history(source, resource) if entry.operation == _DEPARTURE]
     return [request for entry in departures for request in _doubt(cib, entry.migrate_target, entry.resource)]
 
 
 def left_out(cib: Histories, result: Finished) -> list[Request]:
-    """What has to go for a result that gets no place in the history.
+    """Return the requests that force a probe of the target if a `migrate_to` result is not recorded.
 
-    A source that stood still, and was not fenced, may end its departure long after the target's last stop.
+    A source that stalled and was not fenced can complete the migration long after the target's last stop.
     """
     operation = result.operation
     if operation.action != _DEPARTURE:
@@ -122,7 +131,7 @@ def left_out(cib: Histories, result: Finished) -> list[Request]:
 
 
 def _doubt(cib: Histories, target: str, resource: str) -> list[Request]:
-    """Have a resource probed on a target whose history says that it is stopped, and no more."""
+    """Return the request that forces a probe on a target whose history shows the resource as simply stopped."""
     if target not in _hosts(cib):
         return []
     single = [each for each in cib.history(target, resource) if not each.interval_ms]
@@ -133,16 +142,18 @@ def _doubt(cib: Histories, target: str, resource: str) -> list[Request]:
 
 
 def may_arrive(history: Sequence[HistoryEntryView]) -> bool:
-    """Whether the last that a node was ordered of a resource says that it may migrate there: an announcement, or a stop
-    that could not wait for the source."""
+    """Return whether a node's last operation shows that the resource may still be migrating there.
+
+    That operation is a migration announcement, or a stop that could not wait for the source.
+    """
     last = max((each for each in history if not each.interval_ms), key=lambda each: each.call_id, default=None)
     return last is not None and bool(last.migrate_source) and _says_stopped(last)
 
 
 def without_past_journeys(results: Sequence[Finished]) -> tuple[Finished, ...]:
-    """An executor's results of one resource, oldest first, without what is over by them alone.
+    """Return an executor's results for one resource, oldest first, without the migrations that a later stop ended.
 
-    Of departures these are the announced ones: what is left to say of them, their targets say.
+    A `migrate_to` is dropped only if it was announced, because its target's history then records the outcome.
     """
     kept: list[Finished] = []
     seen: set[str] = set()
@@ -154,7 +165,7 @@ def without_past_journeys(results: Sequence[Finished]) -> tuple[Finished, ...]:
             kept.append(result)
             continue
         if operation.action in seen:
-            continue  # a later one stands in its place
+            continue  # A later one replaces it.
         seen.add(operation.action)
         if not stopped or (operation.action == _DEPARTURE and ANNOUNCED not in operation.meta):
             kept.append(result)

@@ -1,8 +1,8 @@
-"""Ids of nodes: numbers, each given once.
+"""Assigns numeric node IDs and never reuses one.
 
-The highest one is kept in the configuration, so that no node gets the id of one that was removed: scripts and backups
-may still mean that one. Whoever replaces the configuration takes it away; every controller that has seen it puts it
-back as DC. An id that is stored stays, whatever it is. On Corosync a node gets the id that it has there.
+The configuration stores the highest ID, because scripts and backups may still refer to a removed node. If a replacement
+configuration drops that record, any controller that has seen it restores it as DC. Existing IDs never change. With
+Corosync, a node gets its Corosync ID.
 """
 
 from __future__ import annotations
@@ -16,27 +16,27 @@ from cib.settings import set_property
 
 
 class NodeNumbers:
-    """Owns the highest number that this controller knows of, and those that it gave and the CIB has not yet."""
+    """Tracks the highest known node ID, and the assigned IDs that are not in the CIB yet."""
 
     def __init__(self) -> None:
         self._highest = 0
         self._given: dict[str, str] = {}
         self.of_ring: Mapping[str, int] = {}
-        """The ids in Corosync's list of nodes."""
+        """The node IDs in Corosync's node list."""
 
     def look(self, document: Document) -> None:
-        """The configuration is another one."""
+        """Update the highest known ID from the configuration."""
         self._highest = max(self._highest, highest_node_number(document))
 
     def give(self, document: Document, names: Iterable[str]) -> None:
-        """Give a number to each of these nodes that has no id yet."""
+        """Assign an ID to each of these nodes that has none."""
         self.look(document)
         for name in names:
             if known_node_id(document, name) is None and name not in self._given:
                 self._given[name] = self._from_ring(document, name) or self._next()
 
     def _from_ring(self, document: Document, name: str) -> str:
-        """Empty where it has none, or where another node is known by it: two must never share a state."""
+        """Return the node's Corosync ID, or an empty string if it has none or another node already uses that ID."""
         number = self.of_ring.get(name)
         if number is None or str(number) in self._given.values():
             return ""
@@ -48,7 +48,7 @@ class NodeNumbers:
         return str(self._highest)
 
     def id_of(self, document: Document, name: str) -> str:
-        """The id of a node; its name, where it has none."""
+        """Return a node's ID, or its name if it has no ID."""
         known = known_node_id(document, name)
         if known is not None:
             self._given.pop(name, None)
@@ -56,7 +56,7 @@ class NodeNumbers:
         return self._given.get(name) or self._from_ring(document, name) or name
 
     def to_keep(self, document: Document) -> list[Request]:
-        """What the configuration has to say so that no number is given twice."""
+        """Return the request that stores the highest ID in the configuration, if the stored value is lower."""
         self.look(document)
         if self._highest <= kept_node_number(document):
             return []

@@ -1,4 +1,4 @@
-"""From actions of a graph to orders: what exactly a node's executor is told (pure functions)."""
+"""Inspects the actions of a transition graph and converts them into operations for the executor."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ __all__ = ["RSC_OP", "TransitionKey", "action_timeout_ms", "is_cancel", "migrati
 
 META = "CRM_meta_"
 SHUTDOWN_LOCK = META + "shutdown_lock"
-"""Said with a stop that locks its resource to the node: since when (`crmd.recorded.shutdown_locks`)."""
+"""The meta attribute of a stop that locks its resource to the node. Its value is the time of the lock."""
 _NOT_PARAMETERS = ("crm_feature_set",)
 NODE_JOBS_MAX = 64
-"""Operations in flight on one node: as many as its executor runs at once. It also bounds the work of one turn."""
+"""The maximum number of operations in flight per node. It matches the executor, and bounds the work per event."""
 DEFAULT_TIMEOUT_MS = 20_000
 """Pacemaker's default for an operation without a timeout."""
 
 
 class TransitionKey(msgspec.Struct, frozen=True):
-    """`action:transition:expected-rc:uuid`, taken apart."""
+    """A parsed transition key of the form `action:transition:expected-rc:uuid`."""
 
     action: int
     transition: int
@@ -33,7 +33,7 @@ class TransitionKey(msgspec.Struct, frozen=True):
 
     @classmethod
     def parse(cls, text: str) -> TransitionKey | None:
-        """Read a key; None where it is none."""
+        """Parse a transition key, or return None if it is malformed."""
         parts = text.split(":", 3)
         if len(parts) != 4:
             return None
@@ -44,7 +44,7 @@ class TransitionKey(msgspec.Struct, frozen=True):
 
 
 def jobs_max(node_action_limit: int) -> int:
-    """How many operations are ordered on a node at once."""
+    """Return the maximum number of concurrent operations per node, given node-action-limit."""
     return min(node_action_limit, NODE_JOBS_MAX) if node_action_limit > 0 else NODE_JOBS_MAX
 
 
@@ -59,7 +59,7 @@ def _meta_ms(action: Action, name: str, default: int) -> int:
 
 
 def interval_ms(action: Action) -> int:
-    """The interval of a recurring operation, 0 for a single one."""
+    """Return the interval of a recurring operation, or 0 for any other action."""
     return _meta_ms(action, "interval", 0)
 
 
@@ -74,12 +74,12 @@ def is_cancel(action: Action) -> bool:
 
 
 def is_delete(action: Action) -> bool:
-    """Whether the action makes an executor forget a resource."""
+    """Return whether the action erases a resource's history in an executor."""
     return action.kind == RSC_OP and action.task in ("delete", "lrm_delete")
 
 
 def waits_for_result(action: Action) -> bool:
-    """Whether what depends on the action waits for more than its start (op_no_wait says no)."""
+    """Return whether dependent actions must wait for this action's result. op_no_wait disables the wait."""
     if action.kind == CRM_EVENT and action.task in ("clear_failcount", "lrm_delete"):
         # Both are writes to the CIB by the DC itself, done when fired.
         return False
@@ -87,7 +87,7 @@ def waits_for_result(action: Action) -> bool:
 
 
 def leaves_unwatched(graph: Graph) -> bool:
-    """Whether it promotes again what it demotes (on-fail=demote) and orders no monitor: those before end by that."""
+    """Return whether a graph demotes and promotes an instance (on-fail=demote) without restarting its monitors."""
     tasks: dict[tuple[str, str | None], set[str]] = {}
     for synapse in graph.synapses:
         for action in synapse.actions:
@@ -113,18 +113,18 @@ def migration_nodes(action: Action) -> tuple[str, ...]:
 
 
 def concerned_nodes(action: Action) -> tuple[str, ...]:
-    """The nodes on which an operation may change something: both, where it is a part of a migration."""
+    """Return the nodes that an action can affect: its own node, and both ends of a live migration."""
     return nodes_of(action.node_name or "", action.attributes or {})
 
 
 def nodes_of(node: str, attributes: Mapping[str, str]) -> tuple[str, ...]:
-    """The same by what is said with the operation that `node` runs."""
+    """Return `node` and any migration source and target in an operation's meta attributes."""
     others = (attributes.get(META + name, "") for name in ("migrate_source", "migrate_target"))
     return tuple(dict.fromkeys((node, *(other for other in others if other))))
 
 
 def operation_of(action: Action, key: str) -> Operation:
-    """The complete operation that an `rsc_op` stands for."""
+    """Build the executor's operation for an `rsc_op` action."""
     assert action.resource is not None, f"action {action.id} ({action.task_key}) has no resource"
     attributes = action.attributes or {}
     parameters = {

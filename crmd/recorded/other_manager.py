@@ -1,16 +1,15 @@
-"""Nodes on which another cluster manager still runs while this one takes the cluster over (pure functions).
+"""Keeps the cluster passive while some nodes still run another cluster manager.
 
-`crm cluster adopt` moves one node after the other from Corosync and Pacemaker, and the services go on meanwhile. In the
-configuration that it begins with, each node has a mark: an attribute with what the node's agents had noted of
-themselves, such as promotion scores.
+`crm cluster adopt` migrates nodes from Corosync and Pacemaker one at a time while the services keep running. In the
+initial configuration, every node has a mark: an attribute that holds the values set by its agents, such as promotion
+scores.
 
-Safety: services on a node that has not come over are known to nobody here, and the other manager would not let them be
-touched. So while any mark is there the DC only looks what runs: it starts, stops and fences nothing, whatever the
-configuration says. A mark goes as that of what was left running does: when the node is a member and was probed, or is
-confirmed to be off.
+The state of the services on an unmigrated node is unknown, and they belong to the other manager. While any mark exists,
+the DC therefore only probes. It never starts, stops or fences, regardless of the configuration. A mark is removed when
+its node has joined and been probed, or is confirmed as down.
 
-A node that goes back, or to the other engine, marks itself while it is still a member. That mark names its life, and
-outlasts it: the others must have it before they miss the node.
+A node that migrates back, or to the other cluster stack, marks itself while it is still a member. That mark names its
+incarnation and is kept while that incarnation is a member, so the other nodes have it before the node disappears.
 """
 
 from __future__ import annotations
@@ -24,27 +23,27 @@ from pengine.graph import PSEUDO_EVENT, Action, Graph
 
 
 def marked(nodes: Iterable[ConfiguredNode]) -> dict[str, dict[str, str]]:
-    """The nodes that have not come over, with their attributes."""
+    """Return the nodes that are marked as running another cluster manager, with the attributes in each mark."""
     return {node.uname: from_text(node.attributes[OTHER_MANAGER]) for node in nodes if OTHER_MANAGER in node.attributes}
 
 
 def noted(mark: Mapping[str, str]) -> dict[str, str]:
-    """What of a mark agents had noted."""
+    """Return the node attributes saved in a mark, without the mark's own metadata."""
     return {name: value for name, value in mark.items() if name not in (LIFE, ENGINE)}
 
 
 def is_about_to_go(mark: Mapping[str, str], generation: int) -> bool:
-    """Whether a member has written its mark in this very life."""
+    """Return whether a member wrote its mark in its current incarnation, and so is about to leave."""
     return mark.get(LIFE) == str(generation)
 
 
 def looks_only(graph: Graph) -> Graph:
-    """Keep of a graph the questions whether something runs and the nodes' leaves, unless they wait for the rest."""
+    """Return the graph with only the probes and node shutdowns that depend on no other action."""
     return without(graph, {action.id for synapse in graph.synapses for action in synapse.actions if not _looks(action)})
 
 
 def sentence(marks: Mapping[str, Mapping[str, str]]) -> str:
-    """What people are told of these nodes."""
+    """Return the status notice that explains why the cluster is passive."""
     listed = ", ".join(sorted(marks))
     if all(ENGINE in mark for mark in marks.values()):
         return (

@@ -1,7 +1,7 @@
-"""What the status says of remote, guest and bundle nodes, and how it is written (pure functions).
+"""Reads and writes the `node_state` entries of remote, guest and bundle nodes.
 
-Their `node_state` is Pacemaker's, with `in_ccm` from a join until it is known that nothing runs there any more. A lost
-connection leaves it as it is.
+The format is Pacemaker's. `in_ccm` is set from the join until the node is known to run no resources. Losing the
+connection does not clear it.
 """
 
 from __future__ import annotations
@@ -18,19 +18,19 @@ from crmd.recorded.result_places import kept
 from lrmd.messages import OperationStatus, ResourceTable
 
 STOPPED_THERE = "its cluster software was stopped"
-"""Why a machine is absent that said goodbye."""
+"""The absence reason of a remote node that shut down cleanly. It is stored and compared, so it must not change."""
 
 
 class Container(NamedTuple):
-    """Where the agents of a bundle's node run."""
+    """The host and container in which a bundle node's agents run."""
 
     host: str
     resource: str
-    """The one that is the container."""
+    """The ID of the container resource."""
 
 
 def state_of(cib: CibView, name: str) -> RemoteStateView:
-    """That of a node; one that was never seen has one with nothing in it."""
+    """Return a remote node's recorded state, which is empty if the node was never seen."""
     return remote_state(cib.document, name) or RemoteStateView(name)
 
 
@@ -67,7 +67,7 @@ def _up(cib: CibView, name: str, **values: str) -> Request:
 
 
 def history(cib: CibView, name: str, table: ResourceTable) -> list[Request]:
-    """Let its history be what its executor knows; nothing where it is, as after most changes of the owner."""
+    """Return the requests that replace a remote node's history with its executor's table, if they differ."""
     unprobed = {each.resource for each in last_roles.unprobed(name, table)}
     if _is_recorded(cib, name, table) and unprobed == erased_resources(cib.document, name):
         return []
@@ -75,7 +75,7 @@ def history(cib: CibView, name: str, table: ResourceTable) -> list[Request]:
 
 
 def _is_recorded(cib: CibView, name: str, table: ResourceTable) -> bool:
-    """Whether all that is recorded is in the table, and the newest result of each resource and monitor is recorded."""
+    """Return whether the CIB matches the table, with no extra entries and the newest result of each operation."""
     entries = cib.history(name)
     recorded = {(each.resource, each.call_id, each.rc, each.status, each.last_rc_change) for each in entries}
     known = set()
@@ -88,7 +88,7 @@ def _is_recorded(cib: CibView, name: str, table: ResourceTable) -> bool:
             newest[place] = max(newest.get(place, key), key, key=lambda each: (each[1], each[4]))
         if not recorded.issuperset(newest.values()):
             return False
-    # A monitor that a stop has ended stays in the CIB, where it counts for nothing.
+    # A monitor that a stop cancelled stays in the CIB and is ignored.
     singles: dict[str, int] = {}
     for each in entries:
         if not each.interval_ms:
@@ -103,7 +103,10 @@ def _is_recorded(cib: CibView, name: str, table: ResourceTable) -> bool:
 
 
 def released(cib: CibView, name: str) -> list[Request]:
-    """Its connection was stopped in good order. One that had asked for it is left alone until it answers again."""
+    """Return the requests that record a cleanly stopped connection.
+
+    A node that shut down is absent until it answers.
+    """
     state, attributes = state_of(cib, name), cib.transient(name)
     requests = [status.update_remote_state(name, in_ccm="0", absent=STOPPED_THERE if SHUTDOWN in attributes else "")]
     if state.in_maintenance:
@@ -112,7 +115,7 @@ def released(cib: CibView, name: str) -> list[Request]:
 
 
 def empty(cib: CibView, name: str, *, fenced: bool) -> list[Request]:
-    """Nothing runs there: nothing that was recorded of it holds any more."""
+    """Return the requests that record a remote node as down and delete its history and transient attributes."""
     return [
         status.update_remote_state(
             name, in_ccm="0", emptied="1", host="", node_fenced=str(cib.wall) if fenced else "0"
@@ -124,22 +127,25 @@ def empty(cib: CibView, name: str, *, fenced: bool) -> list[Request]:
 
 
 def absent(name: str, why: str) -> list[Request]:
-    """It is neither connected to nor fenced, for this reason."""
+    """Return the request that marks a remote node as absent, so that it is neither connected nor fenced."""
     return [status.update_remote_state(name, in_ccm="0", absent=why)]
 
 
 def unused(name: str, why: str) -> list[Request]:
-    """The same before its first use. One that was never seen stays so: anything may be found running there."""
+    """Return the request that marks a remote node as absent before its first use.
+
+    A node that was never seen is not recorded as down, because resources may be running on it.
+    """
     return [status.update_remote_state(name, absent=why)]
 
 
 def back(cib: CibView, name: str) -> list[Request]:
-    """It is worth connecting to again."""
+    """Return the request that clears a remote node's absence, so that the cluster connects to it again."""
     return [status.update_remote_state(name, absent="")] if state_of(cib, name).absent else []
 
 
 def maintenance(changes: list[tuple[str, str]]) -> list[Request]:
-    """What the policy engine has found: which have gone into maintenance ("1"), or come out of it."""
+    """Return the requests that record remote nodes as entering ("1") or leaving ("0") maintenance."""
     return [
         status.update_remote_state(name, node_in_maintenance=value, **({"unleased": "1"} if value == "1" else {}))
         for name, value in changes
@@ -147,6 +153,9 @@ def maintenance(changes: list[tuple[str, str]]) -> list[Request]:
 
 
 def leased(cib: CibView, name: str) -> list[Request]:
-    """It says that it will stop what it runs when it is cut off; in maintenance that is an old word."""
+    """Return the request that records a remote node's active lease.
+
+    A report during maintenance is stale and ignored.
+    """
     state = state_of(cib, name)
     return [status.update_remote_state(name, unleased="0")] if state.unleased and not state.in_maintenance else []

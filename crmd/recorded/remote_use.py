@@ -1,8 +1,8 @@
-"""The document's word that remote nodes, guests or bundles are in use (pure functions).
+"""Declares in the CIB that remote nodes, guests or bundles are in use, to keep older releases from acting as DC.
 
-A released member knows nothing of what runs there, and as DC would start it again. But it accepts no change of a
-document whose feature set is beyond its own, and decides nothing before it has recorded its members. So the word is
-such a feature set. As a part of the configuration it is on the disks, also of a node that gets the old version again.
+An older DC would not know about the resources on those nodes and would start them again. However, it cannot write to a
+CIB with a newer feature set, and it never schedules before it has recorded its members. The declaration is therefore a
+newer feature set. It is stored on disk with the configuration, so it also protects against a downgraded node.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ from crmd.recorded.cib_view import CibView
 
 
 def is_declared(cib: CibView) -> bool:
-    """Whether the document says so."""
+    """Return whether the CIB declares that remote nodes, guests or bundles are in use."""
     return cib.document.root.get("crm_feature_set") == WITH_REMOTE_NODES
 
 
 def declare(*, in_use: bool) -> list[Request]:
-    """Let it say so, or no longer."""
+    """Return the request that adds or removes the declaration that remote nodes are in use."""
     return [Request("modify", xml=f'<cib crm_feature_set="{WITH_REMOTE_NODES if in_use else FEATURE_SET}"/>'.encode())]

@@ -1,4 +1,4 @@
-"""Which results take each other's place in a history: later calls stand where earlier ones stood (pure functions)."""
+"""Decides which operation results belong in a resource's history, and which earlier results they replace."""
 
 from __future__ import annotations
 
@@ -10,27 +10,27 @@ from lrmd.actions import is_expected
 from lrmd.messages import Finished, OcfExit, ResourceState, ResourceTable
 
 Place = tuple[str, str, int]
-"""Resource, action and interval; single operations of a resource share one place."""
+"""A history slot: resource, action and interval. All non-recurring operations of a resource share one slot."""
 
 
 NOT_KEPT = ("notify", "meta-data", "validate-all")
-"""Actions that say nothing of a resource's state: their results are no part of its history."""
+"""The actions whose results do not reflect a resource's state and are not recorded in its history."""
 
 
 def kept(state: ResourceState) -> tuple[Finished, ...]:
-    """What belongs into a resource's history of all that its executor remembers, oldest first."""
+    """Return the executor's results for a resource that belong in the CIB, oldest first."""
     results = (result for result in state.history if result.operation.action not in NOT_KEPT)
     return without_past_journeys(sorted(results, key=lambda result: result.call_id))
 
 
 def call_place(result: Finished) -> Place:
-    """The place of a result."""
+    """Return the history slot of a result."""
     operation = result.operation
     return (operation.resource, operation.action if operation.interval_ms else "", operation.interval_ms)
 
 
 def newest_calls(table: ResourceTable | None) -> dict[Place, int]:
-    """The newest call that an executor has in each place; nothing without a table."""
+    """Return the highest call ID in each history slot of an executor's table."""
     newest: dict[Place, int] = {}
     for state in table.resources if table is not None else ():
         for result in kept(state):
@@ -50,23 +50,21 @@ def is_superseded(result: Finished, entries: tuple[HistoryEntryView, ...]) -> bo
 
 
 def unknown_resources(table: ResourceTable | None) -> set[str]:
-    """The resources whose state an executor does not know; none without a table."""
+    """Return the resources whose state is unknown in an executor's table."""
     return {state.resource for state in table.resources if state.unknown} if table is not None else set()
 
 
 def single_results(table: ResourceTable) -> set[str]:
-    """The resources of whose history an executor has the result of a single operation, and whose state it knows."""
+    """Return the resources that have a known state and a non-recurring result in an executor's table."""
     known = {call_place(result)[0] for state in table.resources for result in kept(state) if not call_place(result)[2]}
     return known - unknown_resources(table)
 
 
 def with_a_place(results: tuple[Finished, ...], has_single: Callable[[str], bool]) -> tuple[Finished, ...]:
-    """Those of results that come together which belong into the history of their resource.
+    """Return the results in a batch that may be written to the history.
 
-    `has_single` says of a resource whether its history holds the result of a single operation. Beside such a one only
-    belongs the result of a recurring operation: where there is none nobody knows the state of the resource (its
-    history was removed because a result was lost), and the word of a monitor alone would keep the policy engine from
-    having it probed.
+    A recurring result is written only if the history also has a non-recurring one, which `has_single` checks. Otherwise
+    the history was erased because the state is unknown, and a monitor result alone would prevent the necessary probe.
     """
     known: dict[str, bool] = {}
     placed = []
@@ -81,7 +79,7 @@ def with_a_place(results: tuple[Finished, ...], has_single: Callable[[str], bool
 
 
 def may_run(entries: tuple[HistoryEntryView, ...]) -> bool:
-    """Say whether the last result of a resource on a node leaves it open that it runs there."""
+    """Return whether a resource may be active according to its history on a node."""
     single = [entry for entry in entries if not entry.interval_ms]
     if not single:
         return bool(entries)
@@ -90,6 +88,6 @@ def may_run(entries: tuple[HistoryEntryView, ...]) -> bool:
 
 
 def runs(entries: tuple[HistoryEntryView, ...]) -> bool:
-    """Say whether the last result of a resource on a node was that it runs there."""
+    """Return whether a resource's last non-recurring result on a node shows it as running."""
     last = max((entry for entry in entries if not entry.interval_ms), key=lambda entry: entry.call_id, default=None)
     return last is not None and last.operation != "stop" and last.rc in (OcfExit.OK, OcfExit.RUNNING_PROMOTED)

@@ -1,12 +1,12 @@
-"""Resources that are kept for the node that was shut down with them (`shutdown-lock`; pure functions).
+"""Records the locks that keep resources from moving while their node is shut down (`shutdown-lock`).
 
-The policy engine says which stop locks its resource. That goes with the order and comes back with the result, so that
-whoever is DC then writes both at once: a stop without its lock would let the resource start elsewhere, and a lock
-without its stop would be taken for one that is over.
+The scheduler marks the stops that create a lock. The mark travels with the request and its result, so any DC writes the
+stop and the lock together. A stop without its lock would let the resource start elsewhere, and a lock without its stop
+would look obsolete.
 
-The lock stands on the resource's history on that node, as in Pacemaker. It outlasts that history, which is replaced
-when the node is back, and ends with the first word that the resource is not stopped there. The policy engine ends it by
-`shutdown-lock-limit`, a person by a refresh that names the node, and fencing with all else that was known of the node.
+As in Pacemaker, the lock is an attribute of the resource's history on the node. It survives the replacement of that
+history when the node rejoins. It ends with the first result that does not show the resource as stopped, with
+`shutdown-lock-limit`, with a refresh that names the node, or with fencing.
 
 Source: Pacemaker Explained, "Cluster options".
 """
@@ -26,7 +26,7 @@ _STOPPED = (("stop", OcfExit.OK), ("monitor", OcfExit.NOT_RUNNING))
 
 
 def after_result(cib: CibView, node: str, result: Finished) -> list[Request]:
-    """What a result does to the lock of its resource; to be written together with it."""
+    """Return the requests that set or clear a resource's lock. They must be written together with the result."""
     operation = result.operation
     if result.exit_code == OcfExit.UNKNOWN:
         return []
@@ -37,17 +37,17 @@ def after_result(cib: CibView, node: str, result: Finished) -> list[Request]:
 
 
 def while_under_way(cib: CibView, node: str, operation: Operation) -> list[Request]:
-    """The same for an operation that is recorded without a result: what is being started counts as active."""
+    """Return the request that clears a resource's lock when its start is recorded as pending."""
     return _ended(cib, node, operation) if operation.action == "start" else []
 
 
 def locked(cib: CibView, node: str) -> tuple[str, ...]:
-    """The resources that are kept for a node."""
+    """Return the resources that are locked to a node."""
     return tuple(lock.resource for lock in shutdown_locks(cib.document, cib.id_of(node)))
 
 
 def kept(cib: CibView, node: str, resource: str = "") -> list[Request]:
-    """Write a node's locks again, or that of one resource, after requests that delete their histories."""
+    """Return the requests that restore a node's locks, or one resource's, after its history has been deleted."""
     if not cib.options().shutdown_lock:
         return []
     node_id = cib.id_of(node)

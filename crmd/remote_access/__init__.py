@@ -1,4 +1,4 @@
-"""Clients on machines that are no nodes: the port, TLS, users and passwords, and the way from there to a cluster.
+"""Remote administration from machines outside the cluster: the TLS port, authentication and the client.
 
-Remote nodes, which run resources, are something else: only their certificates are here, in `machines`.
+Remote nodes are a separate feature. Only their certificates are handled here, in `crmd.remote_access.machines`.
 """

@@ -1,4 +1,4 @@
-"""A member that was off when the first remote node came gets the members' certificate from another one."""
+"""Fetches the certificates for remote nodes from a peer, if this member was offline when they were created."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ from ipc.module_command import child_command
 from ipc.note import Note
 
 PAUSE_S_MIN, PAUSE_S_MAX = 1.0, 120.0
-"""Between two attempts; it doubles."""
+"""The bounds of the exponential backoff between attempts."""
 
 
 def is_in_use(document: Document) -> bool:
-    """Whether a machine has a certificate that counts."""
+    """Return whether any remote node has a certificate registered in the CIB."""
     return any(node.kind == "remote" and CERTIFICATE_ATTRIBUTE in node.attributes for node in nodes(document))
 
 
 class AuthorityFetch:
-    """Follows the CIB; does nothing in a cluster without remote nodes, and nothing on a member that has its files."""
+    """Fetches this member's missing certificate for remote nodes whenever the CIB shows that it is needed."""
 
     def __init__(self, config: Path, note: Callable[[Note], None], command: Sequence[str] | None = None) -> None:
-        """`command` starts another process than ours, for tests."""
+        """Create the task. Tests can pass `command` to replace the process that fetches the certificate."""
         self._own = config / DIRECTORY / MEMBER
         self._note = note
         self._command = list(command) if command is not None else child_command("crmsh.tools.fetch_authority")
@@ -35,13 +35,13 @@ class AuthorityFetch:
         self._needed = asyncio.Event()
 
     def follow(self, document: Document) -> None:
-        """The CIB may be another one."""
+        """Check whether the certificate is needed after a CIB change."""
         if document.version.configuration != self._version:
             self._version = document.version.configuration
             (self._needed.set if is_in_use(document) else self._needed.clear)()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Fetch the certificate, with retries, whenever it is needed and missing, until cancelled."""
         pause_s = PAUSE_S_MIN
         while await self._needed.wait():
             if not self._own.exists():

@@ -1,6 +1,6 @@
-"""The way to a cluster from a machine that is no node of it, as the variables CIB_server, CIB_port, CIB_user, … say.
+"""Connects and logs in to a cluster from another machine, using CIB_server, CIB_port, CIB_user and related variables.
 
-Names and meanings are those of Pacemaker's remote clients. What is asked afterwards is the same as on a node.
+The variables have the same meaning as in Pacemaker. After the login, the protocol is the same as for a local client.
 """
 
 from __future__ import annotations
@@ -29,18 +29,18 @@ _NO = ("false", "off", "no", "n", "0")
 
 
 class RemoteConnection(FramedSocket):
-    """Frames between this machine and a node, after the login."""
+    """An authenticated TLS connection to a cluster node's remote administration port."""
 
     def __init__(self) -> None:
-        """Connect as the environment says. Raises ClientError."""
+        """Connect and log in with the settings from the environment, or raise `ClientError`."""
         super().__init__(log_in())
 
     def unreachable(self, reason: str) -> Unreachable:
-        """Return the exception that names the node."""
+        """Return the exception for a lost connection, naming the server."""
         return Unreachable(lost(reason))
 
     def send(self, payload: bytes) -> None:
-        """Send one frame. Raises Unreachable, and ClientError for one that the node would not read."""
+        """Send one frame. Raise `Unreachable` on failure, or `ClientError` if it exceeds the server's size limit."""
         if len(payload) > REQUEST_BYTES_MAX:
             text = f"{len(payload)} bytes are too much for a request from another machine: do it on a node"
             raise ClientError(exit_codes.PROTOCOL, text)
@@ -48,13 +48,13 @@ class RemoteConnection(FramedSocket):
 
 
 def lost(reason: str) -> str:
-    """The sentence for a node that does not answer, or does no more."""
+    """Return the error message for an unreachable server."""
     server, port = _server()
     return f"cannot reach the cluster at {server}, port {port} ({reason})"
 
 
 def log_in() -> ssl.SSLSocket:
-    """Return a socket over which requests can be sent. Raises ClientError."""
+    """Connect, log in and return the TLS socket, or raise `ClientError`."""
     address = _server()
     if os.environ.get("CIB_encrypted", "").lower() in _NO:  # noqa: SIM112
         raise ClientError(exit_codes.CONFIG, "the cluster does not talk in clear text: unset CIB_encrypted")
@@ -80,7 +80,7 @@ def log_in() -> ssl.SSLSocket:
 
 
 def _say_who(connection: FramedSocket) -> None:
-    """Raises ClientError."""
+    """Send the credentials and wait for the reply. Raise `ClientError` if the login fails."""
     user = os.environ.get("CIB_user", "")  # noqa: SIM112
     password = ""
     if not os.environ.get("CIB_cert_file"):  # noqa: SIM112
@@ -100,14 +100,14 @@ def _say_who(connection: FramedSocket) -> None:
 
 @cache
 def _ask_password(user: str, server: str) -> str:
-    """Ask a person, once for all connections of this program. Raises ClientError where there is none."""
+    """Prompt for the password once per process. Raise `ClientError` if there is no terminal."""
     if not sys.stdin.isatty():
         raise ClientError(exit_codes.CONFIG, f"CIB_passwd, or CIB_cert_file, is needed to log in as {user} at {server}")
     return getpass(f"Password of {user} for the cluster at {server}: ")
 
 
 def _context() -> ssl.SSLContext:
-    """Raises ClientError."""
+    """Return the TLS context with the CA and any client certificate, or raise `ClientError`."""
     try:
         context = client_context(_ca())
     except UnusableFile as error:
@@ -126,7 +126,7 @@ def _ca() -> Path:
 
 
 def _server() -> tuple[str, int]:
-    """Raises ClientError."""
+    """Return the server's host and port from the environment. Raise `ClientError` if the port is invalid."""
     port = os.environ.get("CIB_port") or str(DEFAULT_PORT)  # noqa: SIM112
     if not port.isascii() or not port.isdigit() or not 0 < int(port[:6]) < 65536:
         raise ClientError(exit_codes.CONFIG, f"CIB_port is no port: {port!r}, expected 1 to 65535")

@@ -1,6 +1,6 @@
-"""What remote access keeps in `remote/` of a node's configuration, and the TLS contexts made of it.
+"""The certificates and user file in a node's `remote/` directory, and the TLS contexts built from them.
 
-The directory is the same on all nodes, like authkeys; clients on other machines need a copy of `ca.pem` only.
+Like authkeys, the directory is identical on all nodes. A remote client needs only a copy of `ca.pem`.
 """
 
 from __future__ import annotations
@@ -14,28 +14,30 @@ from crmd.remote_access.users import RemoteUsers, read_users
 from ipc.limits import CONFIGURATION_BYTES_MAX, MIB
 
 CA = "ca.pem"
-"""Who signed the nodes' and the users' certificates. Public."""
+"""The public certificate of the CA that signs the nodes' and the users' certificates."""
 CA_KEY = "ca.key"
 SERVER = "server.pem"
 """Key and certificate of the nodes."""
 USERS = "users"
 SESSIONS = "console.key"
-"""Signs the sessions of the web consoles."""
+"""The key that signs web console sessions."""
 FILE_BYTES_MAX = 1024 * 1024
 OWN_CA = "Pacekeeper remote access"
-"""Organisation in the certificate of the CA that `crm cluster remote` makes. As servers it signs one cluster's nodes
-and nothing else, so that under whatever address a client finds one, it is the right one."""
+"""The organisation name of the CA that `crm cluster remote` creates.
+
+This CA issues server certificates for one cluster only, so clients need not check the host name.
+"""
 DEFAULT_PORT = 9898
 REQUEST_BYTES_MAX = CONFIGURATION_BYTES_MAX + MIB
-"""A request of a client can put a whole configuration in place, not more."""
+"""The maximum size of a remote request, which is enough to replace the whole configuration."""
 
 
 class UnusableFile(Exception):
-    """A file that is needed is missing or can't be used; the text says what to do."""
+    """Raised if a required file is missing or invalid. The message explains the fix."""
 
 
 def stamp(directory: Path) -> tuple[tuple[int, int, int], ...]:
-    """Return what is another one when a file was changed, or who may read it."""
+    """Return a value that changes whenever a certificate or the user file is modified, including its permissions."""
     found = []
     for name in (CA, SERVER, USERS):
         try:
@@ -47,12 +49,12 @@ def stamp(directory: Path) -> tuple[tuple[int, int, int], ...]:
 
 
 def users_of(directory: Path) -> RemoteUsers:
-    """Read who may log in. Raises UnusableFile."""
+    """Read the remote users, or raise `UnusableFile`."""
     return read_users(read_private(directory / USERS).decode(errors="replace"))
 
 
 def server_context(directory: Path) -> ssl.SSLContext:
-    """What a node speaks TLS with. A client may show a certificate, and then it must be signed. Raises UnusableFile."""
+    """Return the server's TLS context, or raise `UnusableFile`. A client certificate is optional but is verified."""
     read_private(directory / SERVER)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -68,7 +70,7 @@ def server_context(directory: Path) -> ssl.SSLContext:
 
 
 def client_context(ca: Path) -> ssl.SSLContext:
-    """What a client checks a node with. Raises UnusableFile."""
+    """Return a client TLS context that verifies the server against `ca`, or raise `UnusableFile`."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     try:
@@ -88,7 +90,7 @@ def _organisation(certificate: object) -> str:
 
 
 def read_private(path: Path) -> bytes:
-    """Read what others must neither read nor write. Raises UnusableFile."""
+    """Read a secret file. Raise `UnusableFile` if it is unreadable or accessible to other users."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
         try:

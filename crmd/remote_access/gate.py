@@ -1,9 +1,8 @@
-"""`python -m crmd.remote_access.gate PORT NODE`: lets clients of other machines in, over TLS, to the controller's
-socket.
+"""`python -m crmd.remote_access.gate PORT NODE`: the TLS proxy between remote clients and the controller's socket.
 
-A process of its own: what strangers send never reaches the controller, nor do the costs of encryption. It has a client
-log in, tells the controller for whom the connection is, and from then on passes bytes on. A client that does not read
-is felt by the controller as a full socket, like any local one. It ends with its standard input.
+A separate process keeps unauthenticated input and the cost of encryption away from the controller. It authenticates a
+client, passes the user's name to the controller, and then relays bytes. A slow client causes back pressure, like a
+local one. The process exits when its standard input closes.
 """
 
 from __future__ import annotations
@@ -32,19 +31,19 @@ from ipc.output import follow_rotation
 from ipc.units import Milliseconds
 
 ADDRESS_VARIABLE = "PACEKEEPER_REMOTE_ADDRESS"
-"""The address at which clients are waited for; not set: all that the node has."""
+"""The variable that sets the listening address. The default is all addresses."""
 LOGIN_S = 10.0
-"""From the connection to the end of the login."""
+"""The time allowed for the TLS handshake and the login together."""
 LOOK_AGAIN_S = 2.0
-"""How often the files are looked at, and a port that is taken is tried again."""
+"""The interval for checking the files for changes, and for retrying a port that is in use."""
 QUIET_AFTER_S = 60
-"""A client that is silent for so long is asked whether it is still there,"""
+"""The idle time before TCP keepalive probes begin."""
 GONE_AFTER_S = 120
-"""and is gone when it has not taken what was sent for so long."""
+"""A connection is dropped if sent data stays unacknowledged for this long."""
 
 
 class RemoteListener:
-    """The port and the connections over it."""
+    """Listens on the remote administration port and serves its connections."""
 
     def __init__(self, directories: NodeDirectories, address: tuple[str, int], log: NoteLog) -> None:
         self._directories = directories
@@ -61,7 +60,7 @@ class RemoteListener:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def run(self) -> None:
-        """Let clients in, whenever the files and the port allow it, until cancelled."""
+        """Accept clients whenever the certificates are valid and the port is available, until cancelled."""
         while True:
             self._look_at_files()
             listener = self._listen() if self._context is not None else None
@@ -93,7 +92,7 @@ class RemoteListener:
         return listener
 
     def _look_at_files(self) -> None:
-        """Take over what was changed; who may not log in any more is cut off."""
+        """Reload changed certificates and users, and disconnect clients whose credentials are no longer valid."""
         directory = self._directories.remote
         now = stamp(directory)
         if now == self._stamp:
@@ -126,8 +125,8 @@ class RemoteListener:
             task.add_done_callback(self._tasks.discard)
 
     async def _serve(self, accepted: socket.socket, address: str) -> None:
-        """One connection from its beginning to its end."""
-        self._look_at_files()  # who was let in a moment ago need not wait for the next look
+        """Serve one connection: apply the limits, authenticate the client and relay its requests."""
+        self._look_at_files()  # Let a newly added user log in without waiting for the next check.
         block, context = block_of(address), self._context
         reason = self._limits.connects(block) if context is not None else "the port is being closed"
         if context is None or reason:
@@ -178,7 +177,7 @@ class RemoteListener:
             outside.writer.close()
 
     def _say_trouble(self, text: str) -> None:
-        """Once, however often it is tried again."""
+        """Log why remote clients cannot connect, unless the same error was just logged."""
         if text != self._trouble:
             self._note("error", "remote.closed", f"clients of other machines can't connect: {text}")
         self._trouble = text
@@ -188,7 +187,7 @@ class RemoteListener:
 
 
 def _notice_death(accepted: socket.socket) -> None:
-    """Have the kernel end the connection when the other machine does not answer any more."""
+    """Enable TCP keepalives, so that the kernel closes the connection to a dead peer."""
     accepted.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, QUIET_AFTER_S)
     accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, QUIET_AFTER_S // 4)
@@ -200,7 +199,7 @@ def _now() -> Milliseconds:
 
 
 async def _until_input_ends(work: Coroutine[None, None, None]) -> None:
-    """Work until whoever started this process is gone."""
+    """Run `work` until standard input closes, which means that the parent process has exited."""
     reader = asyncio.StreamReader()
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)
     task = asyncio.create_task(work)

@@ -1,4 +1,4 @@
-"""What strangers may cost: connections before and after the login, and wrong passwords (pure)."""
+"""Limits the connections and failed logins of remote clients."""
 
 from __future__ import annotations
 
@@ -8,36 +8,37 @@ from ipaddress import IPv4Address, ip_address, ip_network
 from ipc.units import Milliseconds
 
 CONNECTIONS_MAX = 256
-"""Of all users who have logged in, and of strangers. What STRANGERS_MAX leaves is for the cluster's own user too."""
+"""The total connection limit. Ordinary users cannot take the last `STRANGERS_MAX` connections."""
 OF_ONE_USER_MAX = 32
-"""Of one user who has logged in; hacluster may have all that there are."""
+"""The connection limit per authenticated user. It does not apply to hacluster."""
 EXEMPT = ("", "root", "hacluster")
-"""As `cib.access.lists.EXEMPT`, which would load a document library."""
+"""A copy of `cib.access.lists.EXEMPT`, because importing it would load the XML library."""
 STRANGERS_MAX = 64
-"""Connections that have not logged in yet, of all addresses."""
+"""The total limit on unauthenticated connections."""
 STRANGERS_OF_ONE_MAX = 8
 WRONG_MAX = 5
-"""Wrong logins of one address in a row, after which it has to wait."""
+"""The number of consecutive failed logins after which an address is temporarily locked out."""
 WAIT_MS = 60_000
 ADDRESSES_MAX = 10_000
-"""Addresses with wrong logins that are remembered; the oldest is forgotten first."""
+"""The number of addresses whose failed logins are remembered. The oldest is dropped first."""
 
 
 class AddressLimits:
-    """Counts connections and wrong logins by address.
+    """Counts connections and failed logins per client address.
 
-    An address is what one machine can't change easily: that of IPv4, of IPv6 the network (`block_of`).
+    An IPv6 /64 network is treated as one address (`block_of`), because a machine can easily change its address within
+    it.
     """
 
     def __init__(self) -> None:
         self._known: Counter[str] = Counter()
-        """Connections that have logged in, by user."""
+        """The number of authenticated connections per user."""
         self._strangers: Counter[str] = Counter()
         self._wrong: dict[str, tuple[int, Milliseconds]] = {}
-        """How often in a row, and when last."""
+        """The number of consecutive failed logins per address, and the time of the last one."""
 
     def connects(self, address: str) -> str:
-        """A connection comes: return why it is ended at once, or nothing when it counts as a stranger from now on."""
+        """Count a new unauthenticated connection, or return the reason for rejecting it."""
         strangers = self._strangers.total()
         if strangers >= STRANGERS_MAX or self._known.total() + strangers >= CONNECTIONS_MAX:
             return "too many connections"
@@ -47,13 +48,13 @@ class AddressLimits:
         return ""
 
     def leaves(self, address: str) -> None:
-        """A stranger's connection has ended, or logged in."""
+        """Stop counting an unauthenticated connection that has closed or logged in."""
         self._strangers[address] -= 1
         if self._strangers[address] <= 0:
             del self._strangers[address]
 
     def logged_in(self, address: str, user: str) -> str:
-        """A login was right: that connection counts until `logged_out`, unless a reason against it is returned."""
+        """Count an authenticated connection until `logged_out`, or return the reason for rejecting it."""
         self._wrong.pop(address, None)
         if user not in EXEMPT:
             count, limited = self._known[user], sum(self._known[one] for one in self._known if one not in EXEMPT)
@@ -65,13 +66,13 @@ class AddressLimits:
         return ""
 
     def logged_out(self, user: str) -> None:
-        """Such a connection has ended."""
+        """Stop counting an authenticated connection that has closed."""
         self._known[user] -= 1
         if not self._known[user]:
             del self._known[user]
 
     def refused(self, address: str, now: Milliseconds) -> None:
-        """A login was wrong."""
+        """Record a failed login from an address."""
         count, last = self._wrong.pop(address, (0, now))
         self._wrong[address] = (count + 1 if now - last < WAIT_MS else 1, now)
         if len(self._wrong) > ADDRESSES_MAX:
@@ -84,7 +85,7 @@ class AddressLimits:
 
 
 def block_of(address: str) -> str:
-    """Return what counts as one address."""
+    """Return the key for rate limiting: an IPv4 address, or the /64 network of an IPv6 address."""
     found = ip_address(address.partition("%")[0])
     if isinstance(found, IPv4Address):
         return str(found)

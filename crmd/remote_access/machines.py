@@ -1,6 +1,6 @@
-"""What members and remote machines keep in `machines/` of their configuration, and the TLS contexts made of it.
+"""The certificates in `machines/` that authenticate members and remote nodes, and their TLS contexts.
 
-The authority is not that of the remote port: who may log in there must not be able to give orders to a machine.
+They have a separate CA, so that a remote administration user cannot send action requests to a remote node.
 """
 
 from __future__ import annotations
@@ -14,16 +14,16 @@ from crmd.remote_access.files import CA, UnusableFile, read_private
 
 DIRECTORY = "machines"
 MEMBER = "member.pem"
-"""Key and client certificate, the same on all members. They have the authority's certificate and key, too."""
+"""The key and client certificate that all members share. Members also have the CA's certificate and key."""
 MACHINE = "machine.pem"
-"""Key and server certificate of one machine, which has only the authority's certificate besides."""
+"""A remote node's own key and server certificate. It has the CA's certificate but not its key."""
 CERTIFICATE_ATTRIBUTE = "certificate"
-"""The permanent attribute of a remote node that has the fingerprint of its machine's certificate."""
+"""The permanent node attribute that holds the fingerprint of a remote node's certificate."""
 DEFAULT_PORT = 3121
 
 
 def member_context(config: Path) -> ssl.SSLContext:
-    """What a member connects to machines with. Which machine answers is told by `fingerprint`. Raises UnusableFile."""
+    """Return a member's TLS context, or raise `UnusableFile`. The caller must check the remote node's `fingerprint`."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     remedy = "'crm cluster add --remote NAME' makes it, and 'crm cluster check' says how a node gets it that has none"
@@ -31,7 +31,7 @@ def member_context(config: Path) -> ssl.SSLContext:
 
 
 def machine_context(config: Path) -> ssl.SSLContext:
-    """What a machine answers with: it talks to whoever has a member's certificate. Raises UnusableFile."""
+    """Return a remote node's TLS context, which requires a member's certificate, or raise `UnusableFile`."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.options |= ssl.OP_NO_TICKET
     context.num_tickets = 0
@@ -40,12 +40,12 @@ def machine_context(config: Path) -> ssl.SSLContext:
 
 
 def fingerprint(der: bytes) -> str:
-    """What stands for a certificate in the configuration."""
+    """Return the SHA-256 fingerprint that identifies a certificate in the CIB."""
     return hashlib.sha256(der).hexdigest()
 
 
 def is_remote_machine(config: Path) -> bool:
-    """Whether this machine has joined a cluster as one that only runs services."""
+    """Return whether this machine is set up as a remote node."""
     return os.path.exists(config / DIRECTORY / MACHINE)
 
 

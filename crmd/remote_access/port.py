@@ -1,4 +1,4 @@
-"""Keeps the process that lets in clients of other machines, for as long as the CIB names a port for them."""
+"""Runs the remote administration proxy for as long as the CIB sets a port for it."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from ipc.note import Note
 
 TLS_PORT = "remote-tls-port"
 CLEAR_PORT = "remote-clear-port"
-"""Attributes of the element `cib`, as in Pacemaker."""
+"""The attributes of the `cib` element that set the ports, as in Pacemaker."""
 PAUSE_S = 2.0
-"""Before the process is started again."""
+"""The delay before restarting the proxy process."""
 
 
 class RemotePort:
-    """Follows the CIB; nothing runs and nothing listens unless it says so."""
+    """Starts and stops the remote administration proxy according to `remote-tls-port`."""
 
     def __init__(self, node: str, note: Callable[[Note], None], command: Sequence[str] | None = None) -> None:
-        """`command` starts another process than ours, for tests; the port and `node` are added."""
+        """Create the supervisor. Tests can pass a replacement `command`, to which the port and `node` are appended."""
         self._node = node
         self._note = note
         self._command = list(command) if command is not None else child_command("crmd.remote_access.gate")
@@ -29,18 +29,18 @@ class RemotePort:
         self._process = HelperProcess()
 
     def follow(self, attribute: Callable[[str], str | None]) -> None:
-        """The CIB may be another one; `attribute` reads one of its root element."""
+        """Check for a changed port after a CIB change. `attribute` reads an attribute of the `cib` element."""
         wanted = (attribute(TLS_PORT), attribute(CLEAR_PORT))
         if wanted != self._wanted:
             self._wanted = wanted
             self._changed.set()
 
     def reopen_logs(self) -> None:
-        """The file that the process logs to was renamed."""
+        """Make the proxy process reopen its log file after rotation."""
         self._process.reopen_logs()
 
     async def run(self) -> None:
-        """Keep the process as the CIB says, until cancelled."""
+        """Keep the proxy running on the configured port, until cancelled."""
         while True:
             self._changed.clear()
             port = self._port()
@@ -51,7 +51,7 @@ class RemotePort:
                 await asyncio.sleep(PAUSE_S)
 
     def _port(self) -> int:
-        """The port that is wanted, 0 for none."""
+        """Return the configured port, or 0 if it is unset or invalid."""
         tls, clear = self._wanted
         if clear and clear != "0":
             text = (
@@ -66,7 +66,7 @@ class RemotePort:
         return 0
 
     async def _one_life(self, port: int) -> bool:
-        """Run the process until another port is wanted; False when it ended by itself."""
+        """Run the proxy until the configured port changes. Return False if it exited on its own."""
         life = asyncio.create_task(self._process.run([*self._command, str(port), self._node]))
         changed = asyncio.create_task(self._changed.wait())
         try:

@@ -1,4 +1,4 @@
-"""One client on another machine: its TLS connection, its login, and then bytes between it and the controller."""
+"""Handles one remote client: the TLS handshake, the login, and relaying its traffic to the controller."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ LOGIN_BYTES_MAX = 4096
 HANDSHAKE_S = 5.0
 SHUTDOWN_S = 2.0
 WRONG_LOGIN_PAUSE_S = 1.0
-"""How long the answer to a wrong login takes."""
+"""The delay before a failed login is answered."""
 _REFUSED = "the user, the password or the certificate is wrong"
-"""It is not said which, nor whether the user exists."""
+"""The reply to any failed login. It reveals neither the cause nor whether the user exists."""
 _CHUNK = 64 * 1024
 _LENGTH_BYTES = 4
 _decode_login: Callable[[bytes], Login] = msgpack_decoder(Login)
@@ -32,28 +32,28 @@ _decode_login: Callable[[bytes], Login] = msgpack_decoder(Login)
 
 @dataclass(frozen=True, slots=True)
 class Authenticated:
-    """Who has logged in, and with what."""
+    """An authenticated remote user and the credential that was used."""
 
     user: str
     program: str
     password: Password | None
     fingerprint: str = ""
-    """Of the certificate, where there is no password."""
+    """The fingerprint of the client certificate, if no password was used."""
 
     def may_stay(self, users: RemoteUsers) -> bool:
-        """Whether the same login would be right now."""
+        """Return whether the credential that was used for this login is still valid."""
         if self.password is None:
             return users.certificates.get(self.fingerprint) == self.user
         return users.passwords.get(self.user) == self.password
 
 
 class LoginRefused(Exception):
-    """The login was wrong, and that was answered."""
+    """Raised after a failed login has been reported to the client."""
 
 
 @dataclass(frozen=True, slots=True)
 class Streams:
-    """Both directions of a connection."""
+    """The reader and writer of a framed connection."""
 
     reader: asyncio.StreamReader
     writer: asyncio.StreamWriter
@@ -63,7 +63,7 @@ class Streams:
         self.writer.write(encode_frame(encode(message)))
 
     async def receive(self, limit: int) -> bytes:
-        """Wait for one frame. Raises FrameTooLarge before it is read, IncompleteReadError at the end."""
+        """Read one frame. Raise `FrameTooLarge` before reading an oversized one, or `IncompleteReadError` on EOF."""
         length = int.from_bytes(await self.reader.readexactly(_LENGTH_BYTES), "big")
         if length > limit:
             raise FrameTooLarge(length, limit)
@@ -71,7 +71,7 @@ class Streams:
 
 
 async def secure(accepted: socket.socket, context: ssl.SSLContext) -> Streams:
-    """Speak TLS on a socket that was accepted. Raises OSError."""
+    """Perform the TLS handshake on an accepted socket, or raise `OSError`."""
     loop = asyncio.get_running_loop()
     reader = asyncio.StreamReader(limit=_CHUNK)
     protocol = asyncio.StreamReaderProtocol(reader)
@@ -82,25 +82,25 @@ async def secure(accepted: socket.socket, context: ssl.SSLContext) -> Streams:
 
 
 class PasswordCheck:
-    """Checks passwords beside the event loop, one at a time: each takes a processor and 16 MiB for a while."""
+    """Verifies passwords in a thread, one at a time, because each check needs a CPU and 16 MiB of memory."""
 
     def __init__(self, key: bytes) -> None:
         self._checked = PasswordCache(key)
         self._one = asyncio.Lock()
 
     async def matches(self, users: RemoteUsers, user: str, password: str) -> bool:
-        """Whether the password is the user's."""
+        """Return whether the user's password is correct."""
         if self._checked.knows(users, user, password):
-            return True  # without waiting for those who guess
+            return True  # Do not queue behind password guessing.
         async with self._one:
             return await asyncio.to_thread(self._checked.matches, users, user, password)
 
 
 async def log_in(outside: Streams, users: RemoteUsers, check: PasswordCheck, wait_ms: int) -> Authenticated:
-    """Have the client say who it is. A right login is answered by `hand_over`.
+    """Read and verify a client's login. `hand_over` sends the reply if it succeeds.
 
-    `wait_ms`: how long its address may not log in at all.
-    Raises LoginRefused; FrameTooLarge, msgspec.DecodeError or EOFError where it is no login at all.
+    `wait_ms` is the remaining lockout of the client's address. Raise `LoginRefused` for wrong credentials, and
+    `FrameTooLarge`, `msgspec.DecodeError` or `EOFError` if no login could be checked.
     """
     login = _decode_login(await outside.receive(LOGIN_BYTES_MAX))
     if wait_ms:
@@ -124,9 +124,9 @@ async def log_in(outside: Streams, users: RemoteUsers, check: PasswordCheck, wai
 
 
 async def hand_over(outside: Streams, known: Authenticated, address: str, controller: Path) -> None:
-    """Connect the client with the controller, and pass on what both send until one of them ends.
+    """Connect an authenticated client to the controller and relay traffic until either side closes.
 
-    Raises FrameTooLarge for a request that is too long.
+    Raise `FrameTooLarge` for an oversized request.
     """
     try:
         inside = Streams(*await asyncio.open_unix_connection(str(controller), limit=_CHUNK))
@@ -141,16 +141,16 @@ async def hand_over(outside: Streams, known: Authenticated, address: str, contro
         assert isinstance(answer, Done | Failed), "ActFor is answered with Done or Failed"
         outside.send(answer)
         if isinstance(answer, Failed):
-            return  # this user has connections enough
+            return  # The user has too many connections.
         await _first_of(_pass_requests(outside, inside), _pass_answers(inside, outside))
     except (OSError, EOFError):
-        pass  # one side is gone, and so goes the other
+        pass  # One side has closed, so close the other.
     finally:
         inside.writer.close()
 
 
 async def _first_of(*work: Awaitable[None]) -> None:
-    """Return, or raise, when the first ends; the others are cancelled."""
+    """Wait for the first task to finish or raise, and cancel the others."""
     tasks = [asyncio.ensure_future(one) for one in work]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -163,7 +163,7 @@ async def _first_of(*work: Awaitable[None]) -> None:
 
 
 async def _pass_requests(outside: Streams, inside: Streams) -> None:
-    """Whole frames are not kept here, but their announced length is looked at first."""
+    """Stream requests to the controller, checking each frame's length without buffering the whole frame."""
     while True:
         head = await outside.reader.readexactly(_LENGTH_BYTES)
         left = int.from_bytes(head, "big")

@@ -1,8 +1,8 @@
-"""The file of those who may use the cluster from other machines, and the check of their passwords (pure).
+"""Parses and edits the file of remote users, and verifies their passwords.
 
-Each line is `USER scrypt N R P SALT DIGEST`, `USER certificate SHA256` or `USER token SHA256 MADE ENDS all|look`, salt
-and digests in hexadecimal, times in seconds since the epoch. `#` begins a comment. A user may have one password, and
-any number of certificates and tokens. Tokens are for the web console.
+Each line is `USER scrypt N R P SALT DIGEST`, `USER certificate SHA256` or `USER token SHA256 MADE ENDS all|look`. Salts
+and digests are hexadecimal, and times are seconds since the epoch. `#` begins a comment. A user can have one password
+and any number of certificates and web console tokens.
 """
 
 from __future__ import annotations
@@ -15,51 +15,51 @@ from dataclasses import dataclass, field
 COST = (2**14, 8, 5)
 """scrypt's N, r and p for new passwords: 16 MiB and some 0.2 s for each guess (OWASP, Password Storage)."""
 MEMORY_MAX = 64 * 1024 * 1024
-"""Lines whose cost needs more are refused: each login would take so much."""
+"""The maximum memory for one password check. Entries that need more are rejected."""
 SALT_BYTES = 16
 _HEAD = "# Who may use the cluster from other machines; 'crm cluster remote' writes it. Keep it alike on all nodes.\n"
 _NAME = re.compile(r"[^\s:,#/\\]{1,64}")
-"""What access lists, and the text that carries a user with the groups, can hold."""
+"""Matches the user names that ACLs and the encoded form of a user with groups can represent."""
 
 
 @dataclass(frozen=True, slots=True)
 class Password:
-    """What is kept of a password."""
+    """A password's scrypt hash, with its salt and cost parameters."""
 
     cost: tuple[int, int, int]
     salt: bytes
     digest: bytes = field(repr=False)
 
     def matches(self, password: str) -> bool:
-        """Compare in constant time; takes as long as the cost says."""
+        """Hash a password and compare it with the stored hash in constant time."""
         return hmac.compare_digest(_digest(password, self.salt, self.cost), self.digest)
 
 
 @dataclass(frozen=True, slots=True)
 class StoredToken:
-    """What is kept of a token, by which a program uses the web console as a user. Times in seconds since the epoch."""
+    """The owner, lifetime and rights of an API token for the web console. Times are seconds since the epoch."""
 
     user: str
     made: int
     ends: int
     looks_only: bool
-    """It gives no orders, whatever its user may do."""
+    """Whether the token is read-only, regardless of its user's permissions."""
 
 
 @dataclass(frozen=True, slots=True)
 class RemoteUsers:
-    """What the file says."""
+    """The parsed contents of the remote users file."""
 
     passwords: dict[str, Password]
     certificates: dict[str, str]
-    """User by the SHA-256 of the certificate, in lower case."""
+    """The user of each certificate, by its lower-case SHA-256 fingerprint."""
     wrong_lines: tuple[int, ...] = ()
-    """Lines that can't be understood, counted from 1; they let nobody in."""
+    """The numbers of the invalid lines, counted from 1. They grant no access."""
     tokens: dict[str, StoredToken] = field(default_factory=dict)
-    """By the SHA-256 of what the program has, in lower case."""
+    """The API tokens, by the lower-case SHA-256 digest of their secret."""
 
     def token(self, digest: str, now: int) -> StoredToken | None:
-        """A token that holds: it has not ended, and its user is still there."""
+        """Return the token with this digest if it has not expired and its user still exists."""
         found = self.tokens.get(digest)
         return found if found is not None and now < found.ends and found.user in self.names() else None
 
@@ -69,19 +69,19 @@ class RemoteUsers:
 
 
 NOBODY = Password(COST, bytes(SALT_BYTES), bytes(64))
-"""No password matches; it is compared where a user is unknown, so that the answer takes as long."""
+"""A hash that matches no password. It is checked for unknown users, so that timing does not reveal them."""
 
 
 class PasswordCache:
-    """Passwords that were right, so that a tool in a loop need not wait each time."""
+    """Caches verified passwords, so that repeated logins avoid the cost of scrypt."""
 
     def __init__(self, key: bytes) -> None:
-        """`key`: random, and never kept; what is remembered is of no use without it."""
+        """Create the cache. `key` must be random and never stored, because it protects the cached digests."""
         self._key = key
         self._seen: dict[str, tuple[Password, bytes]] = {}
 
     def knows(self, users: RemoteUsers, user: str, password: str) -> bool:
-        """Whether the password was right before and is so now; takes no time."""
+        """Return whether this password was verified before and has not changed since, without running scrypt."""
         seen = self._seen.get(user)
         return (
             seen is not None
@@ -90,7 +90,7 @@ class PasswordCache:
         )
 
     def matches(self, users: RemoteUsers, user: str, password: str) -> bool:
-        """Whether the password is the user's now; takes as long for a user who does not exist."""
+        """Verify a password with scrypt and cache a success. It takes equally long for an unknown user."""
         wanted = users.passwords.get(user, NOBODY)
         if not wanted.matches(password) or wanted is NOBODY:
             return False
@@ -102,12 +102,12 @@ class PasswordCache:
 
 
 def is_user_name(name: str) -> bool:
-    """Whether somebody may be called so."""
+    """Return whether `name` is a valid name for a remote user."""
     return name.isprintable() and _NAME.fullmatch(name) is not None
 
 
 def read_users(text: str) -> RemoteUsers:
-    """Read the file's content."""
+    """Parse the contents of the users file."""
     users = RemoteUsers({}, {})
     wrong: list[int] = []
     for number, (_, words) in enumerate(_lines(text), 1):
@@ -128,7 +128,7 @@ def read_users(text: str) -> RemoteUsers:
 
 
 def with_password(text: str, user: str, password: str, salt: bytes) -> str:
-    """Return the file's content with this password of the user, in place of the old one."""
+    """Return the file's contents with the user's password set or replaced."""
     values = (*COST, salt.hex(), _digest(password, salt, COST).hex())
     return _without(text, user, "scrypt") + f"{user} scrypt {' '.join(map(str, values))}\n"
 
@@ -139,7 +139,7 @@ def with_certificate(text: str, user: str, fingerprint: str) -> str:
 
 
 def with_token(text: str, digest: str, token: StoredToken) -> str:
-    """Return the file's content with one more token. `digest`: SHA-256 of what the program gets."""
+    """Return the file's contents with a token added. `digest` is the SHA-256 of its secret."""
     rights = "look" if token.looks_only else "all"
     return _without(text, token.user) + f"{token.user} token {digest} {token.made} {token.ends} {rights}\n"
 
@@ -150,7 +150,7 @@ def without_token(text: str, digest: str) -> str:
 
 
 def without_user(text: str, user: str) -> str:
-    """Return the file's content without anything of the user."""
+    """Return the file's contents without the user's password, certificates and tokens."""
     return _without(text, user, "scrypt", "certificate", "token")
 
 
@@ -159,7 +159,7 @@ def _without(text: str, user: str, *kinds: str) -> str:
 
 
 def _lines(text: str) -> list[tuple[str, list[str]]]:
-    """Each with its end, and its words. Who removes a right has to see the same lines as who grants it."""
+    """Return each line with its words. Granting and revoking access share this, so that both see the same lines."""
     lines = text.removesuffix("\n").split("\n") if text else []
     return [(f"{line}\n", line.partition("#")[0].split()) for line in lines]
 
