@@ -125,9 +125,10 @@ def sentence(withheld: tuple[Withheld, ...]) -> str:
         by_node.setdefault(each.node, []).append(each.resource)
     parts = [f"{', '.join(names)} on {node}" for node, names in by_node.items()]
     return (
-        f"Left running when the cluster software was stopped, and so started nowhere else: {'; '.join(parts)}. "
-        "'heartbeat start' there takes it over; if the node is surely off: "
-        f"stonith_admin --confirm={next(iter(by_node))}."
+        "These resources were left running when the cluster software was stopped, and will not be "
+        f"started elsewhere: {'; '.join(parts)}. Run 'heartbeat start' on that node to manage them "
+        "again. Only if you have verified that the node is powered off, run 'stonith_admin "
+        f"--confirm={next(iter(by_node))}'."
     )
 
 

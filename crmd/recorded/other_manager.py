@@ -47,13 +47,15 @@ def sentence(marks: Mapping[str, Mapping[str, str]]) -> str:
     listed = ", ".join(sorted(marks))
     if all(ENGINE in mark for mark in marks.values()):
         return (
-            f"A change of the engine has parted {listed} from this node, so nothing is started, stopped or fenced: "
-            "the same 'crm cluster engine ENGINE' on both sides ends that; if a node is surely off: "
-            "stonith_admin --confirm=NODE."
+            f"A change of the cluster stack has separated {listed} from this node, so nothing is "
+            "started, stopped or fenced. Run 'crm cluster engine ENGINE' with the same ENGINE on both "
+            "sides. Only if you have verified that a node is powered off, run 'stonith_admin "
+            "--confirm=NODE'."
         )
     return (
-        f"Another cluster manager still runs on {listed}, so nothing is started, stopped or fenced: "
-        "'crm cluster adopt' there ends that; if a node is surely off: stonith_admin --confirm=NODE."
+        f"Another cluster manager still runs on {listed}, so nothing is started, stopped or fenced. Run "
+        "'crm cluster adopt' there to finish the migration. Only if you have verified that a node is "
+        "powered off, run 'stonith_admin --confirm=NODE'."
     )
 
 

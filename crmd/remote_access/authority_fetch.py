@@ -48,9 +48,18 @@ class AuthorityFetch:
                 with suppress(OSError):
                     await HelperProcess().run(self._command)
                 if self._own.exists():
-                    self._note(Note("notice", "remote.authority", "a member gave the certificate for remote nodes"))
+                    self._note(
+                        Note(
+                            "notice",
+                            "remote.authority",
+                            "fetched the certificate for connecting to remote nodes from another cluster node",
+                        )
+                    )
                 elif pause_s < PAUSE_S_MAX <= 2 * pause_s:
-                    text = "this node has no certificate for remote nodes, and gets none: see 'crm cluster check'"
+                    text = (
+                        "this node has no certificate for connecting to remote nodes and cannot fetch one; "
+                        "run 'crm cluster check'"
+                    )
                     self._note(Note("warning", "remote.no_authority", text))
             await asyncio.sleep(pause_s)
             pause_s = min(2 * pause_s, PAUSE_S_MAX)

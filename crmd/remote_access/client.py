@@ -42,7 +42,10 @@ class RemoteConnection(FramedSocket):
     def send(self, payload: bytes) -> None:
         """Send one frame. Raise `Unreachable` on failure, or `ClientError` if it exceeds the server's size limit."""
         if len(payload) > REQUEST_BYTES_MAX:
-            text = f"{len(payload)} bytes are too much for a request from another machine: do it on a node"
+            text = (
+                f"the request ({len(payload)} bytes) is too large for remote administration; run the command "
+                "on a cluster node"
+            )
             raise ClientError(exit_codes.PROTOCOL, text)
         super().send(payload)
 
@@ -57,7 +60,7 @@ def log_in() -> ssl.SSLSocket:
     """Connect, log in and return the TLS socket, or raise `ClientError`."""
     address = _server()
     if os.environ.get("CIB_encrypted", "").lower() in _NO:  # noqa: SIM112
-        raise ClientError(exit_codes.CONFIG, "the cluster does not talk in clear text: unset CIB_encrypted")
+        raise ClientError(exit_codes.CONFIG, "unencrypted connections are not supported: unset CIB_encrypted")
     context = _context()
     try:
         plain = socket.create_connection(address, LOGIN_S)
@@ -67,7 +70,9 @@ def log_in() -> ssl.SSLSocket:
             plain.close()
             raise
     except ssl.SSLCertVerificationError as error:
-        text = f"what answers at {address[0]}, port {address[1]}, is not the cluster of {_ca()}: {error.verify_message}"
+        text = (
+            f"cannot verify the certificate of {address[0]}, port {address[1]}, against {_ca()}: {error.verify_message}"
+        )
         raise NotConnected(text) from error
     except OSError as error:
         raise NotConnected(lost(error.strerror or str(error))) from error
@@ -95,14 +100,14 @@ def _say_who(connection: FramedSocket) -> None:
     if isinstance(answer, Failed):
         raise ClientError(answer.rc, f"login refused: {answer.text}")
     if not isinstance(answer, Done):
-        raise NotConnected(lost(f"it answered the login with {type(answer).__name__}"))
+        raise NotConnected(lost(f"unexpected reply to the login: {type(answer).__name__}"))
 
 
 @cache
 def _ask_password(user: str, server: str) -> str:
     """Prompt for the password once per process. Raise `ClientError` if there is no terminal."""
     if not sys.stdin.isatty():
-        raise ClientError(exit_codes.CONFIG, f"CIB_passwd, or CIB_cert_file, is needed to log in as {user} at {server}")
+        raise ClientError(exit_codes.CONFIG, f"set CIB_passwd or CIB_cert_file to log in as {user} at {server}")
     return getpass(f"Password of {user} for the cluster at {server}: ")
 
 
@@ -116,7 +121,7 @@ def _context() -> ssl.SSLContext:
         try:
             context.load_cert_chain(certificate, os.environ.get("CIB_key_file") or None)  # noqa: SIM112
         except OSError as error:
-            text = f"the certificate {certificate} can't be used: {error.strerror or error}"
+            text = f"cannot load the certificate {certificate}: {error.strerror or error}"
             raise ClientError(exit_codes.CONFIG, text) from error
     return context
 
@@ -129,5 +134,5 @@ def _server() -> tuple[str, int]:
     """Return the server's host and port from the environment. Raise `ClientError` if the port is invalid."""
     port = os.environ.get("CIB_port") or str(DEFAULT_PORT)  # noqa: SIM112
     if not port.isascii() or not port.isdigit() or not 0 < int(port[:6]) < 65536:
-        raise ClientError(exit_codes.CONFIG, f"CIB_port is no port: {port!r}, expected 1 to 65535")
+        raise ClientError(exit_codes.CONFIG, f"invalid CIB_port {port!r}: expected 1 to 65535")
     return os.environ.get("CIB_server") or "localhost", int(port)  # noqa: SIM112

@@ -65,7 +65,7 @@ def server_context(directory: Path) -> ssl.SSLContext:
         context.load_cert_chain(directory / SERVER)
         context.load_verify_locations(directory / CA)
     except OSError as error:
-        raise UnusableFile(f"the certificates in {directory} can't be used: {error.strerror or error}") from error
+        raise UnusableFile(f"cannot load the certificates in {directory}: {error.strerror or error}") from error
     return context
 
 
@@ -76,9 +76,10 @@ def client_context(ca: Path) -> ssl.SSLContext:
     try:
         context.load_verify_locations(ca)
     except OSError as error:
-        text = f"without the cluster's certificate nobody can tell who answers ({ca}: {error.strerror or error})"
+        text = f"cannot load the cluster's CA certificate ({ca}: {error.strerror or error})"
         raise UnusableFile(
-            f"{text}: copy {CA} from 'remote' beside a node's ha.cf, and name the copy in CIB_ca_file"
+            f"{text}: copy remote/{CA} from the directory that contains ha.cf on a cluster node, and set "
+            "CIB_ca_file to the copy"
         ) from error
     context.check_hostname = not all(_organisation(known) == OWN_CA for known in context.get_ca_certs())
     return context
@@ -96,14 +97,14 @@ def read_private(path: Path) -> bytes:
         try:
             status = os.fstat(descriptor)
             if not stat.S_ISREG(status.st_mode):
-                raise UnusableFile(f"{path} is no regular file")
+                raise UnusableFile(f"{path} is not a regular file")
             if status.st_uid not in (0, os.geteuid()) or status.st_mode & 0o077:
-                raise UnusableFile(f"{path} must belong to root alone: chown root {path}; chmod 600 {path}")
+                raise UnusableFile(f"{path} must be accessible only to root. Run: chown root {path}; chmod 600 {path}")
             return os.read(descriptor, FILE_BYTES_MAX)
         finally:
             os.close(descriptor)
     except OSError as error:
         raise UnusableFile(
-            f"{path} can't be read ({error.strerror}): 'crm cluster remote enable' makes it; on further nodes copy the "
-            "directory"
+            f"cannot read {path} ({error.strerror}): run 'crm cluster remote enable' to create it, or "
+            "copy the directory from a node that has it"
         ) from error

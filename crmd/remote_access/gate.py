@@ -84,11 +84,11 @@ class RemoteListener:
             else:
                 listener = socket.create_server(("", port), family=socket.AF_INET6, dualstack_ipv6=True)
         except (OSError, OverflowError) as error:
-            self._say_trouble(f"port {port} can't be opened: {error}")
+            self._say_trouble(f"cannot listen on port {port}: {error}")
             return None
         listener.setblocking(False)
         self._trouble = ""
-        self._note("notice", "remote.open", f"clients of other machines can connect to port {port}")
+        self._note("notice", "remote.open", f"listening for remote clients on port {port}")
         return listener
 
     def _look_at_files(self) -> None:
@@ -105,10 +105,14 @@ class RemoteListener:
             self._say_trouble(str(error))
         if self._users.wrong_lines:
             lines = ", ".join(map(str, self._users.wrong_lines))
-            self._note("warning", "remote.users", f"{directory / USERS}: these lines mean nothing: {lines}")
+            self._note("warning", "remote.users", f"{directory / USERS}: ignoring invalid lines: {lines}")
         for writer, known in self._inside.items():
             if not known.may_stay(self._users):
-                self._note("notice", "remote.ended", f"the login of {known.user} does not hold any more")
+                self._note(
+                    "notice",
+                    "remote.ended",
+                    f"disconnecting remote user {known.user}, whose credentials are no longer valid",
+                )
                 writer.transport.abort()
 
     async def _accept(self, listener: socket.socket) -> None:
@@ -117,7 +121,7 @@ class RemoteListener:
             try:
                 accepted, address = await loop.sock_accept(listener)
             except OSError as error:  # no file descriptor is left, or the client was gone at once
-                self._note("warning", "remote.not_taken", f"a client could not be taken: {error.strerror}")
+                self._note("warning", "remote.not_taken", f"cannot accept a remote connection: {error.strerror}")
                 await asyncio.sleep(0.1)
                 continue
             task = asyncio.create_task(self._serve(accepted, str(address[0])))
@@ -130,7 +134,7 @@ class RemoteListener:
         block, context = block_of(address), self._context
         reason = self._limits.connects(block) if context is not None else "the port is being closed"
         if context is None or reason:
-            self._note("info", "remote.turned_away", f"{address} is turned away: {reason}")
+            self._note("info", "remote.turned_away", f"rejected a connection from {address}: {reason}")
             accepted.close()
             return
         _notice_death(accepted)
@@ -144,7 +148,7 @@ class RemoteListener:
             self._limits.refused(block, _now())
             self._note("warning", "remote.refused", f"a login as {str(error)[:64]!r} from {address} was refused")
         except (OSError, EOFError, FrameTooLarge, msgspec.DecodeError) as error:
-            self._note("info", "remote.no_login", f"{address} did not log in: {str(error) or 'it took too long'}")
+            self._note("info", "remote.no_login", f"{address} did not log in: {str(error) or 'timed out'}")
         finally:
             self._limits.leaves(block)
             if outside is None:
@@ -156,21 +160,21 @@ class RemoteListener:
         if not known.may_stay(self._users):  # the files may have changed since the login began
             outside.writer.close()
         elif reason := self._limits.logged_in(block, known.user):
-            outside.send(Failed(0, exit_codes.TRY_AGAIN, f"{reason}; end some and try again"))
+            outside.send(Failed(0, exit_codes.TRY_AGAIN, f"{reason}; close some connections and try again"))
             outside.writer.close()
             fields: dict[str, str | int | bool] = {"user": known.user, "address": address, "program": known.program}
-            text = f"a connection of {known.user} from {address} was refused: {reason}"
+            text = f"rejected a connection by {known.user} from {address}: {reason}"
             self._notes.tell(known.user, Note("warning", "remote.no_room", text, fields))
         else:
             await self._serve_known(outside, known, address)
 
     async def _serve_known(self, outside: Streams, known: Authenticated, address: str) -> None:
-        self._note("info", "remote.client", f"{known.user} uses the cluster from {address}")
+        self._note("info", "remote.client", f"{known.user} logged in from {address}")
         self._inside[outside.writer] = known
         try:
             await hand_over(outside, known, address, self._directories.crmd_socket)
         except FrameTooLarge as error:
-            self._note("warning", "remote.too_long", f"a request of {known.user} from {address} is refused: {error}")
+            self._note("warning", "remote.too_long", f"rejected a request by {known.user} from {address}: {error}")
         finally:
             del self._inside[outside.writer]
             self._limits.logged_out(known.user)
@@ -179,7 +183,7 @@ class RemoteListener:
     def _say_trouble(self, text: str) -> None:
         """Log why remote clients cannot connect, unless the same error was just logged."""
         if text != self._trouble:
-            self._note("error", "remote.closed", f"clients of other machines can't connect: {text}")
+            self._note("error", "remote.closed", f"remote clients cannot connect: {text}")
         self._trouble = text
 
     def _note(self, level: Level, event: str, text: str) -> None:

@@ -43,7 +43,7 @@ class AddressLimits:
         if strangers >= STRANGERS_MAX or self._known.total() + strangers >= CONNECTIONS_MAX:
             return "too many connections"
         if self._strangers[address] >= STRANGERS_OF_ONE_MAX:
-            return "too many connections of this address that have not logged in"
+            return "too many unauthenticated connections from this address"
         self._strangers[address] += 1
         return ""
 
@@ -59,9 +59,9 @@ class AddressLimits:
         if user not in EXEMPT:
             count, limited = self._known[user], sum(self._known[one] for one in self._known if one not in EXEMPT)
             if count >= OF_ONE_USER_MAX:
-                return f"{count} connections of this user are open, and one user may have no more"
+                return f"this user has reached the limit of {count} connections"
             if limited >= CONNECTIONS_MAX - STRANGERS_MAX:
-                return f"{limited} connections are open, and what is left is kept for hacluster"
+                return f"{limited} connections are open, and the rest are reserved for hacluster"
         self._known[user] += 1
         return ""
 

@@ -26,7 +26,9 @@ def member_context(config: Path) -> ssl.SSLContext:
     """Return a member's TLS context, or raise `UnusableFile`. The caller must check the remote node's `fingerprint`."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
-    remedy = "'crm cluster add --remote NAME' makes it, and 'crm cluster check' says how a node gets it that has none"
+    remedy = (
+        "run 'crm cluster add --remote NAME' to create it, or 'crm cluster check' to see how to copy it to this node"
+    )
     return _loaded(context, config / DIRECTORY / MEMBER, remedy)
 
 
@@ -35,7 +37,7 @@ def machine_context(config: Path) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.options |= ssl.OP_NO_TICKET
     context.num_tickets = 0
-    remedy = "'crm cluster add --remote NAME' on a node of the cluster prints the line that brings it here"
+    remedy = "run 'crm cluster add --remote NAME' on a cluster node, then run the printed command on this machine"
     return _loaded(context, config / DIRECTORY / MACHINE, remedy)
 
 
@@ -58,5 +60,7 @@ def _loaded(context: ssl.SSLContext, own: Path, remedy: str) -> ssl.SSLContext:
         context.load_cert_chain(own)
         context.load_verify_locations(own.with_name(CA))
     except OSError as error:
-        raise UnusableFile(f"{own}, or {CA} beside it, can't be used ({error.strerror or error}): {remedy}") from error
+        raise UnusableFile(
+            f"cannot load {own} or {CA} in the same directory ({error.strerror or error}): {remedy}"
+        ) from error
     return context

@@ -54,15 +54,13 @@ class RemotePort:
         """Return the configured port, or 0 if it is unset or invalid."""
         tls, clear = self._wanted
         if clear and clear != "0":
-            text = (
-                f"{CLEAR_PORT} is ignored: passwords and the configuration are not sent in clear text; use {TLS_PORT}"
-            )
+            text = f"{CLEAR_PORT} is ignored because unencrypted connections are not supported; use {TLS_PORT}"
             self._note(Note("warning", "remote.clear_text", text))
         if not tls or tls == "0":
             return 0
         if tls.isascii() and tls.isdigit() and len(tls) < 6 and int(tls) < 65536:
             return int(tls)
-        self._note(Note("error", "remote.port", f"{TLS_PORT} is no port: {tls!r}, expected 1 to 65535"))
+        self._note(Note("error", "remote.port", f"invalid {TLS_PORT} {tls!r}: expected 1 to 65535"))
         return 0
 
     async def _one_life(self, port: int) -> bool:
@@ -72,11 +70,11 @@ class RemotePort:
         try:
             await asyncio.wait((life, changed), return_when=asyncio.FIRST_COMPLETED)
             if life.done():
-                text = "the process for clients of other machines ended and is started again"
+                text = "the remote administration proxy exited and will be restarted"
                 self._note(Note("warning", "remote.ended", text, {"exit": life.result()}))
             return changed.done()
         except OSError as error:
-            self._note(Note("error", "remote.start_failed", f"clients of other machines can't connect: {error}"))
+            self._note(Note("error", "remote.start_failed", f"remote clients cannot connect: {error}"))
             return False
         finally:
             changed.cancel()

@@ -23,7 +23,7 @@ HANDSHAKE_S = 5.0
 SHUTDOWN_S = 2.0
 WRONG_LOGIN_PAUSE_S = 1.0
 """The delay before a failed login is answered."""
-_REFUSED = "the user, the password or the certificate is wrong"
+_REFUSED = "invalid user name, password or certificate"
 """The reply to any failed login. It reveals neither the cause nor whether the user exists."""
 _CHUNK = 64 * 1024
 _LENGTH_BYTES = 4
@@ -104,7 +104,7 @@ async def log_in(outside: Streams, users: RemoteUsers, check: PasswordCheck, wai
     """
     login = _decode_login(await outside.receive(LOGIN_BYTES_MAX))
     if wait_ms:
-        text = f"too many wrong logins came from this address: try again in {wait_ms // 1000 + 1} s"
+        text = f"too many failed logins from this address: try again in {wait_ms // 1000 + 1} s"
         outside.send(Failed(login.id, exit_codes.TRY_AGAIN, text))
         raise EOFError(text)
     certificate = outside.writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
@@ -132,7 +132,11 @@ async def hand_over(outside: Streams, known: Authenticated, address: str, contro
         inside = Streams(*await asyncio.open_unix_connection(str(controller), limit=_CHUNK))
     except OSError:
         outside.send(
-            Failed(0, exit_codes.DISCONNECT, "the controller of this node does not run; try again, or another node")
+            Failed(
+                0,
+                exit_codes.DISCONNECT,
+                "the controller is not running on this node; try again later or connect to another node",
+            )
         )
         return
     try:

@@ -17,7 +17,7 @@ COST = (2**14, 8, 5)
 MEMORY_MAX = 64 * 1024 * 1024
 """The maximum memory for one password check. Entries that need more are rejected."""
 SALT_BYTES = 16
-_HEAD = "# Who may use the cluster from other machines; 'crm cluster remote' writes it. Keep it alike on all nodes.\n"
+_HEAD = "# Users for remote administration, managed by 'crm cluster remote'. Keep this file identical on all nodes.\n"
 _NAME = re.compile(r"[^\s:,#/\\]{1,64}")
 """Matches the user names that ACLs and the encoded form of a user with groups can represent."""
 
