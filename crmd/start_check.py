@@ -1,9 +1,10 @@
-"""`python -m crmd.start_check FILE NODE...`: what would prevent a start, told to heartbeat, which can't look itself.
+"""`python -m crmd.start_check FILE NODE...`: the preflight check of haresources and cib.xml that heartbeat runs.
 
-FILE is haresources, which may be missing. Standard input has ha.cf's stonith lines as JSON (`[{"line": 7, "words":
-["stonith_host", ...]}]`). These are imported at the very first start only: later, what is wrong with them is no reason
-to stay down. cib.xml is looked at where no version of this software is recorded beside it: where there is one, a
-cib.xml that can't be used does not prevent a start, since the last good version takes its place.
+FILE is haresources, which may be missing. Standard input has the stonith lines of ha.cf as JSON, such as `[{"line": 7,
+"words": ["stonith_host", ...]}]`. They are checked only before the first start, when they are imported.
+
+cib.xml is checked only if there is no cib.history next to it. Otherwise an invalid cib.xml does not prevent a start,
+because the last good version replaces it.
 """
 
 import sys
@@ -23,9 +24,9 @@ from lrmd.classes.classic_plugins import PACKAGE
 
 
 def main(arguments: list[str], given: bytes = b"") -> int:
-    """Print what is wrong, or can't work on this node. `given` is what standard input had.
+    """Print the errors and warnings for this node. `given` holds the contents of standard input.
 
-    Returns 0, 1 when there is an error, 64 for wrong arguments.
+    Return 0 on success, 1 if there is an error, or 64 for invalid arguments.
     """
     if not arguments:
         sys.stderr.write("usage: python -m crmd.start_check FILE [NODE...]\n")
@@ -49,7 +50,7 @@ def main(arguments: list[str], given: bytes = b"") -> int:
 
 
 def _doubts(path: Path, lines: tuple[ResourceLine, ...]) -> list[Problem]:
-    """Scripts that this node does not have, or that can't say whether they run."""
+    """Return warnings for scripts that are missing on this node or have no `status` action."""
     find, knows_status = finder_of(path.parent), status_reader_of(path.parent)
     resources = [resource for line in lines for resource in line.resources]
     found = [(resource.line, convert(resource, find, knows_status).warning) for resource in resources]
@@ -57,7 +58,7 @@ def _doubts(path: Path, lines: tuple[ResourceLine, ...]) -> list[Problem]:
 
 
 def _fencing(path: Path, stonith: tuple[StonithLine, ...], *, is_imported: bool) -> list[Problem]:
-    """What the import would refuse, and devices that this node could not use."""
+    """Return errors for invalid stonith lines, and warnings for devices that would not be imported or usable."""
     problems: list[Problem] = []
     files = parameter_files(stonith)
     for each in stonith:

@@ -1,12 +1,11 @@
-"""The controller's states and inputs, and the table of what an input does in a state.
+"""The controller's state machine: its states, inputs and transition table.
 
-The states keep the names that Pacemaker's users know. A node walks the left way as DC, the right one as member:
+The states have Pacemaker's names. After S_STARTING and S_ELECTION, a node takes one of two paths:
 
-    S_STARTING -> S_ELECTION -> S_INTEGRATION -> S_FINALIZE_JOIN -> S_POLICY_ENGINE <-> S_TRANSITION_ENGINE -> S_IDLE
-                      |
-                      +-------> S_PENDING -> S_NOT_DC
+- DC: S_INTEGRATION -> S_FINALIZE_JOIN -> S_POLICY_ENGINE <-> S_TRANSITION_ENGINE -> S_IDLE
+- Other members: S_PENDING -> S_NOT_DC
 
-A new view (VIEW) leads to an election from everywhere, the loss of the view (VIEW_LOST) back to S_STARTING.
+A new view (VIEW) starts an election in any state except S_STOPPING. Losing the view (VIEW_LOST) leads to S_STARTING.
 """
 
 from __future__ import annotations
@@ -16,69 +15,69 @@ from typing import NamedTuple
 
 
 class State(Enum):
-    """Where the controller is; the value is what tools show."""
+    """A state of the controller. The value is the name that tools display."""
 
     STARTING = "S_STARTING"
-    """In no view."""
+    """The node is not a member of any view."""
     ELECTION = "S_ELECTION"
-    """In a view; its members choose their DC."""
+    """The members are electing a DC."""
     PENDING = "S_PENDING"
-    """Another node is to be DC, or is; this one has not yet joined it."""
+    """Another node won the election, and this node has not completed its join."""
     NOT_DC = "S_NOT_DC"
-    """Joined: takes orders from the DC."""
+    """The node has joined the DC and accepts its action requests."""
     INTEGRATION = "S_INTEGRATION"
     """DC: waits for the members' join requests."""
     FINALIZE_JOIN = "S_FINALIZE_JOIN"
     """DC: distributes the agreed CIB and waits for the members' confirmation."""
     POLICY_ENGINE = "S_POLICY_ENGINE"
-    """DC: something must be computed: waits for what is in flight, then for the policy engine."""
+    """DC: waits for the operations in flight, then for the scheduler."""
     TRANSITION_ENGINE = "S_TRANSITION_ENGINE"
     """DC: carries out a transition."""
     IDLE = "S_IDLE"
     """DC: nothing to do."""
     STOPPING = "S_STOPPING"
-    """This node said that it is ready to leave; nothing of the cluster's runs here."""
+    """The node has reported that it is ready to leave, and takes no further part in the cluster."""
 
 
 RECORDED = (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE)
-"""In these states of the DC the CIB has what the members told."""
+"""The DC states in which the members' reported state has been written to the CIB."""
 
 
 class FsaInput(Enum):
-    """What can happen to the state machine."""
+    """An input to the controller's state machine."""
 
     VIEW = "I_VIEW"
     """A view was installed."""
     VIEW_LOST = "I_VIEW_LOST"
-    """This node is in no view any more."""
+    """This node dropped out of its view."""
     ELECTION = "I_ELECTION"
     """A new round of election began in the same view."""
     WON = "I_WON"
-    """This node is to be DC."""
+    """This node won the election."""
     LOST = "I_LOST"
-    """Another node is to be DC."""
+    """Another node won the election."""
     OFFER = "I_OFFER"
     """A DC's offer was accepted."""
     JOINED = "I_JOINED"
-    """The DC said that this node is in, and its CIB is here."""
+    """The DC acknowledged this node's join, and the local CIB is in sync."""
     REQUESTS_IN = "I_REQUESTS_IN"
-    """DC: every member that is waited for has told its state, and the CIB is agreed."""
+    """DC: all expected join requests have arrived, and the CIB has been chosen."""
     CONFIRMED = "I_CONFIRMED"
     """DC: every member confirmed."""
     REJOIN = "I_REJOIN"
-    """DC: a member must join (again) before anything else is decided."""
+    """DC: a member must join before the scheduler may run again."""
     COMPUTE = "I_COMPUTE"
-    """DC: the last computation is out of date."""
+    """DC: the last scheduler result is outdated."""
     GRAPH = "I_GRAPH"
-    """DC: the policy engine's answer is up to date and has actions."""
+    """DC: the scheduler returned a current graph that has actions."""
     NOTHING_TO_DO = "I_NOTHING_TO_DO"
     """DC: the graph was carried out, or was empty."""
     LEAVE = "I_LEAVE"
-    """This node leaves in good order."""
+    """This node is leaving the cluster cleanly."""
 
 
 class FsaAction(Enum):
-    """What is done on the way from one state to the next; each names a method of the controller."""
+    """An action that the controller performs during a state change."""
 
     VOTE = "start the election of this view"
     RESIGN = "give up what only a DC does"
@@ -97,14 +96,14 @@ class FsaAction(Enum):
 
 
 class FsaStep(NamedTuple):
-    """What an input does: the next state and what is done, in order."""
+    """An entry in the transition table: the next state and the actions to perform, in order."""
 
     state: State
     actions: tuple[FsaAction, ...] = ()
 
 
 class Impossible(NamedTuple):
-    """A pair that cannot happen; that it does is a programming error."""
+    """Marks an input that cannot occur in a state. Its occurrence is a programming error."""
 
     reason: str
 
@@ -251,7 +250,7 @@ TABLE: dict[State, dict[FsaInput, FsaStep | Impossible]] = {
     **{state: _dc_row(state) for state in _DC_STATES},
     State.STOPPING: {
         FsaInput.VIEW: FsaStep(State.STOPPING),
-        # Only when the messaging layer died before it could leave: a new one begins anew.
+        # This happens only if heartbeat died before the node could leave. A new heartbeat starts from scratch.
         FsaInput.VIEW_LOST: FsaStep(State.STARTING),
         FsaInput.LEAVE: FsaStep(State.STOPPING),
         **_refused(
@@ -259,11 +258,11 @@ TABLE: dict[State, dict[FsaInput, FsaStep | Impossible]] = {
         ),
     },
 }
-"""Complete: every input in every state. Pairs that cannot happen are written as such, with the reason."""
+"""The transition table, with an entry for every state and input. Impossible pairs state their reason."""
 
 
 def step(state: State, happened: FsaInput) -> FsaStep:
-    """Look a pair up; an impossible one is an AssertionError that names the reason."""
+    """Return the table entry for a state and input. Raise `AssertionError` if the pair is impossible."""
     entry = TABLE[state][happened]
     if isinstance(entry, Impossible):
         raise AssertionError(f"{happened.value} in {state.value}: {entry.reason}")
@@ -271,13 +270,13 @@ def step(state: State, happened: FsaInput) -> FsaStep:
 
 
 class StateMachine:
-    """Where one controller is."""
+    """Holds the current state of one controller."""
 
     def __init__(self) -> None:
         self.state = State.STARTING
 
     def take(self, happened: FsaInput) -> FsaStep:
-        """Go where an input leads; what is to be done on the way is the controller's."""
+        """Apply an input and return its table entry. The caller performs the entry's actions."""
         entry = step(self.state, happened)
         self.state = entry.state
         return entry

@@ -1,4 +1,4 @@
-"""The controller's timers as values: who waits, for what, and what it is about; and which of them are set."""
+"""Typed identifiers for the controller's timers, and the record of which timers are pending."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ipc.units import Milliseconds
 
 
 class Whose(Enum):
-    """Who is told that a timer fired."""
+    """The component that handles a timer when it fires."""
 
     ELECTION = "election"
     MEMBER = "member"
@@ -21,37 +21,37 @@ class Whose(Enum):
     TOOLS = "tools"
     REMOTE = "remote"
     DC = "dc"
-    """They end with its term."""
+    """The DC, whose timers are cancelled when its term ends."""
 
 
 class Timer(msgspec.Struct, frozen=True):
-    """One thing to be reminded of. Setting it again moves it."""
+    """Identifies a timer. Setting a pending timer again reschedules it."""
 
     whose: Whose
     what: str
     about: tuple[int, ...] = ()
-    """The numbers of what it concerns, where there may be several."""
+    """The numbers that distinguish timers of the same kind, such as a transition number and an action ID."""
 
     def of(self, *numbers: int) -> Timer:
-        """The same about this one; without numbers, the kind of it."""
+        """Return the timer of the same kind for these numbers, or the bare kind if none are given."""
         return Timer(self.whose, self.what, numbers)
 
     @property
     def name(self) -> str:
-        """As the shell knows it: `dc.action.17.4`."""
+        """The timer's name in the I/O shell, such as `dc.action.17.4`."""
         return ".".join((self.whose.value, self.what, *map(str, self.about)))
 
     def at(self, at: int) -> SetTimer:
-        """The effect that sets it."""
+        """Return the effect that sets this timer for the time `at`."""
         return SetTimer(self.name, Milliseconds(at))
 
     def off(self) -> CancelTimer:
-        """The effect that forgets it."""
+        """Return the effect that cancels this timer."""
         return CancelTimer(self.name)
 
 
 def timer_of(name: str) -> Timer | None:
-    """The timer of this name; None where it is one of the CIB's replica or the fencer, which have their own."""
+    """Parse a timer name. Return None for the timers of the CIB replica and the fencer, which have their own names."""
     whose, _, rest = name.partition(".")
     if whose not in _VALUES:
         return None
@@ -63,14 +63,14 @@ _VALUES = {whose.value for whose in Whose}
 
 
 class Timers:
-    """Those that are set, by name."""
+    """Tracks the controller's pending timers by name."""
 
     def __init__(self) -> None:
         self._at: dict[str, Milliseconds] = {}
         self._times_put_off: dict[str, int] = {}
 
     def asked(self, effect: SetTimer | CancelTimer) -> None:
-        """One is set, moved or forgotten."""
+        """Record that a timer was set, rescheduled or cancelled."""
         self._times_put_off.pop(effect.name, None)
         if isinstance(effect, SetTimer):
             self._at[effect.name] = effect.at
@@ -78,8 +78,10 @@ class Timers:
             self._at.pop(effect.name, None)
 
     def put_off(self, name: str, now: Milliseconds) -> SetTimer | None:
-        """A limit for others has come. If it came late this process did not run, and their answers may be waiting
-        unread: the same timer again, a few times at most."""
+        """Postpone a peer timeout that fired late, up to `STRETCH_MAX` times. Return None if it must fire now.
+
+        A late timer means that this process stalled, so the peer's reply may be waiting unread.
+        """
         late_ms, times = now - self._at.get(name, now), self._times_put_off.get(name, 0)
         if late_ms <= LATE_MS or times >= STRETCH_MAX:
             return None
@@ -88,16 +90,16 @@ class Timers:
         return SetTimer(name, self._at[name])
 
     def fired(self, name: str) -> None:
-        """Its time has come."""
+        """Remove a timer that has fired."""
         self._at.pop(name, None)
 
     @property
     def waiting(self) -> tuple[SetTimer, ...]:
-        """All that are set, the next first."""
+        """All pending timers, earliest first."""
         in_order = sorted((at, name) for name, at in self._at.items())
         return tuple(SetTimer(name, at) for at, name in in_order)
 
     def of(self, whose: Whose) -> tuple[Timer, ...]:
-        """Those of one part."""
+        """Return the pending timers of one component."""
         timers = (timer_of(name) for name in self._at)
         return tuple(timer for timer in timers if timer is not None and timer.whose is whose)

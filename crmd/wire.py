@@ -1,4 +1,4 @@
-"""Bytes of the controller's socket: msgpack maps whose `type` is the message's class name."""
+"""Encodes and decodes client API messages, which are MessagePack maps whose `type` is the class name."""
 
 import msgspec
 
@@ -10,7 +10,7 @@ _replies: msgspec.msgpack.Decoder[ClientReply] = msgspec.msgpack.Decoder(ClientR
 
 
 class _Numbered(msgspec.Struct):
-    """What every request has, for the answer to one that is otherwise not understood."""
+    """Decodes only a request's ID, so that an invalid request can still be answered."""
 
     id: int = 0
 
@@ -19,7 +19,7 @@ _numbered = msgspec.msgpack.Decoder(_Numbered)
 
 
 class MalformedClientMessage(ValueError):
-    """The frame is not a message of this socket; `id` is its number as far as it can be read, else 0."""
+    """Raised if a frame is not a valid client API message. `id` is its request ID, or 0 if that is unreadable."""
 
     def __init__(self, text: str, number: int) -> None:
         super().__init__(text)
@@ -27,12 +27,12 @@ class MalformedClientMessage(ValueError):
 
 
 def encode(message: ClientRequest | ClientReply) -> bytes:
-    """One message as the payload of a frame."""
+    """Encode a message as the payload of a frame."""
     return _encoder.encode(message)
 
 
 def decode_request(payload: bytes) -> ClientRequest:
-    """What a tool sent. Raises MalformedClientMessage."""
+    """Decode a client's request, or raise `MalformedClientMessage`."""
     try:
         return _requests.decode(payload)
     except (msgspec.DecodeError, RecursionError) as error:
@@ -40,7 +40,7 @@ def decode_request(payload: bytes) -> ClientRequest:
 
 
 def decode_reply(payload: bytes) -> ClientReply:
-    """What the controller sent. Raises MalformedClientMessage."""
+    """Decode the controller's reply, or raise `MalformedClientMessage`."""
     try:
         return _replies.decode(payload)
     except (msgspec.DecodeError, RecursionError) as error:
@@ -48,7 +48,7 @@ def decode_reply(payload: bytes) -> ClientReply:
 
 
 def number_of(payload: bytes) -> int:
-    """The number of a request, as far as it can be read, else 0."""
+    """Return the request ID in a payload, or 0 if it cannot be decoded."""
     try:
         return _numbered.decode(payload).id
     except (msgspec.DecodeError, RecursionError):

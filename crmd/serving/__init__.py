@@ -1,1 +1,1 @@
-"""Tools on this node: who may connect, what each may have, and who gets which answer."""
+"""The controller's client API server: connections, permissions, quotas and request routing."""

@@ -1,7 +1,7 @@
-"""The server side of the client API: connections, what they subscribed to, and who gets which answer.
+"""The server side of the client API, which manages connections, subscriptions and replies.
 
-What can be answered from what this node has (its replica, the controller's last state, documents that were set aside)
-is answered here; all else goes to the controller and comes back as an Answer.
+Requests that need only the local CIB, the last cluster state or the saved conflicting copies are answered here. All
+others go to the controller's core.
 """
 
 import asyncio
@@ -81,32 +81,32 @@ from ipc.note import Note
 from ipc.permissions import Deed, may, those_who_may
 
 MAX_OUTSTANDING = 64
-"""Requests of one connection that wait for the controller at the same time."""
+"""The maximum number of unanswered requests per connection."""
 BODY_S = 60.0
 """How long a large request may take from its first byte to its last."""
 CHANGES_OF_ONE_MAX = 8
-"""Changes of one user that are under way at the same time; others wait for these."""
+"""The maximum number of concurrent changes per user. Further changes wait."""
 CHANGES_MAX = 64
 LARGE_REQUESTS_MAX = 4
-"""Of those who are not trusted, and of each of them one."""
+"""The maximum number of concurrent large requests from unprivileged users, each of whom may have one."""
 UNREAD_S = 30.0
-"""How long an answer waits for others of the same user to be read; tools wait longer for it."""
+"""How long a reply waits for the same user to read earlier replies. It is shorter than the clients' timeout."""
 UNREAD_PAUSE_S = 0.05
 WAITING_EVENTS_MAX = 64
-"""With more in the controller's queue requests wait here, where users take turns."""
+"""The length of the core's event queue above which requests wait here, where users are served in turn."""
 LINES_MAX = 20
-"""Lines of the log about what one user asks for and does not get, of each kind within a minute."""
+"""The maximum number of log lines per minute, user and kind for rejected or failed requests."""
 
 
 class TooMuchUnread(CibError):
-    """The user has not read what was sent before."""
+    """Raised if a user's clients have too many unread replies."""
 
     rc = exit_codes.TRY_AGAIN
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class _Open:
-    """A request that the controller has to answer; it counts, and is written down, though its tool may be gone."""
+    """A request that the core has not answered. It counts against quotas and is audited even if its client is gone."""
 
     counted: str
     what: audit.Deed
@@ -116,12 +116,12 @@ class _Open:
 
 
 class ClientApi:
-    """All connections of tools.
+    """Serves all client connections.
 
-    `ask` hands a request to the controller, with the user, the program and the phrase that says who it is;
-    `divergences` reads what was set aside, `defect` is told of an exception that a request caused and that should not
-    be; its connection is ended. `note` writes to the log, `waiting` says how many events the controller has before it,
-    and `messaging` asks the messaging layer. `masked` is what remote machines and containers read.
+    `ask` passes a request to the core, with its user and origin. `divergences` lists the conflicting copies of the CIB.
+    `defect` receives an unexpected exception from a request, whose connection is then closed. `waiting` returns the
+    length of the core's event queue, and `messaging` queries the cluster stack. `masked` is the CIB for remote nodes
+    and containers.
     """
 
     def __init__(
@@ -152,7 +152,7 @@ class ClientApi:
         self._reception = Reception(note, connections_max)
         self._clients: dict[int, ToolClient] = {}
         self._open: dict[tuple[int, int], _Open] = {}
-        """By client and number of the request."""
+        """The unanswered requests by client number and request ID."""
         self._answering = FairTurns(1)
         self._passing = FairTurns(1)
         self._changing = FairTurns(CHANGES_MAX, of_one=CHANGES_OF_ONE_MAX)
@@ -164,13 +164,13 @@ class ClientApi:
         self._state: ClusterState | None = None
 
     async def listen(self, path: Path) -> unix.Listener:
-        """Take connections on `path` from now on, until the server is closed."""
+        """Start accepting connections on the Unix socket at `path`."""
         server = await unix.serve(path, self._connected)
         server.let_wait(self._connections_max)
         return server
 
     def answer(self, client: int, reply: ClientReply) -> None:
-        """Send the controller's answer; dropped when the client is gone."""
+        """Audit the core's reply and send it to the client, if it is still connected."""
         opened = self._open.pop((client, reply.id), None)
         if opened is not None:
             opened.client.shares.answered(opened.counted)
@@ -195,20 +195,20 @@ class ClientApi:
         return self._state.node if self._state is not None else ""
 
     def state_changed(self, state: ClusterState) -> None:
-        """The controller's state is another now; subscribers are told."""
+        """Store a new cluster state and send it to the subscribers."""
         self._state = state
         for subscription in self._subscriptions():
             subscription.state_changed(state)
 
     def patched(self, patch: Callable[[], bytes], version: tuple[int, int, int]) -> None:
-        """The replica took a patch; it is made into XML only when somebody listens."""
+        """Send a CIB patch to the subscribers. It is serialised only if a subscriber needs it."""
         subscriptions = self._subscriptions()
         whole = cache(patch) if subscriptions else patch
         for subscription in subscriptions:
             subscription.patched(whole, version)
 
     def replaced(self) -> None:
-        """The replica has another document: subscribers get it whole."""
+        """Send the whole CIB to the subscribers after it was replaced."""
         for subscription in self._subscriptions():
             subscription.replaced()
 
@@ -225,7 +225,7 @@ class ClientApi:
             await self._serve(client)
 
     async def serve_machine(self, channel: MachineChannel) -> None:
-        """Answer a tool on a remote machine, until it is gone."""
+        """Serve a client on a remote node until it disconnects."""
         assert self._masked is not None
         client = await self._reception.admit_machine(channel, self._masked)
         if client is not None:
@@ -238,9 +238,9 @@ class ClientApi:
                 if not await self._take_next(client, length):
                     break
                 await client.connection.drain()
-                await asyncio.sleep(0)  # whatever else this client has sent, others have their turn
+                await asyncio.sleep(0)  # Let other clients run even if this one has more requests.
         except Exception as error:
-            # One tool's request must not end the node's controller: three such deaths would get the node fenced.
+            # A client request must not crash the controller, because three crashes would get the node fenced.
             self._defect(error)
         finally:
             del self._clients[client.number]
@@ -250,9 +250,9 @@ class ClientApi:
             client.connection.close()
 
     async def _take_next(self, client: ToolClient, length: int) -> bool:
-        """Read and take the request that was announced; False when the connection is to end.
+        """Read and handle a request of the announced length. Return False if the connection must close.
 
-        There is memory for one large request of each user: the next one is read when that was answered.
+        To bound memory, a user's next large request is read only after the previous one has been answered.
         """
         trusted = client.seat.trusted
         longest = MAX_FRAME_BYTES if trusted else self._large_max
@@ -380,7 +380,7 @@ class ClientApi:
         client.send(Done(request.id))
 
     def _from_bundle(self, client: ToolClient, request: FromBundle) -> None:
-        """From here on it has the rights of that node; whose access lists held before, still hold."""
+        """Restrict the connection to a bundle node's permissions. The user's ACLs still apply."""
         assert self._masked is not None
         client.machine, client.masked = client.machine or self._node, self._masked
         client.bundle = client.bundle or request.node
@@ -397,7 +397,7 @@ class ClientApi:
         client.send(failed)
 
     async def _change(self, client: ToolClient, request: ApplyCib | UpdateAttribute) -> None:
-        """Of one user only a few changes are under way, so that others' need not wait for all of his."""
+        """Pass a change to the core, limiting each user's concurrent changes so that no user can starve the others."""
         if client.seat.trusted:
             await self._hand_over(client, request, request.user)
             return
@@ -430,19 +430,21 @@ class ClientApi:
                 raise CostlyExpression(request.xpath)
             await self._send_content(client, request.id, lambda: cib.read(query, user))
         except CostlyExpression:
-            # That of the query, or of a permission.
+            # The expensive XPath is either in the query or in an ACL.
             async with self._apart_turns.turn(client.seat.who, trusted=client.seat.trusted):
                 xml = await self._apart.answer(query, user, cib.read(Request("query"), ""))
             await self._send_content(client, request.id, lambda: xml)
 
     async def _send_content(self, client: ToolClient, number: int, content: Callable[[], bytes]) -> None:
-        """Of large answers one is made in each turn of the event loop, however many clients ask for one; and none for
-        a user who has not read enough of the last ones."""
+        """Build and send a query result once the user has read enough earlier replies.
+
+        At most one large result is built per event loop iteration.
+        """
         while True:
             await _until_read(client)
             async with self._answering.turn(client.seat.who):
                 if client.is_crowded:
-                    continue  # by those who had their turn before
+                    continue  # Earlier replies filled the user's buffer during the wait.
                 xml = content()
                 client.send(CibContent(number, xml))
                 if len(xml) >= LARGE_BYTES:
@@ -450,8 +452,7 @@ class ClientApi:
                 return
 
     def _refuse_costly(self, request: ApplyCib | QueryNode | UpdateAttribute) -> None:
-        """A node that carries it out does so in its event loop, and on the document as it is then. Raises
-        CostlyExpression."""
+        """Raise `CostlyExpression` if a request has an expensive XPath, which would block a node's event loop."""
         match request:
             case ApplyCib(requests=requests):
                 expressions = [one.xpath for one in requests]
@@ -464,11 +465,11 @@ class ClientApi:
                 raise CostlyExpression(expression)
 
     def _elements(self) -> int:
-        """At least as many as the CIB has."""
+        """Return an upper bound on the number of elements in the CIB."""
         return self._replica.read(Request("query"), "").count(b"<")
 
     async def _hand_over(self, client: ToolClient, request: ClientRequest, named: str = "") -> None:
-        """Give a request to the controller; `named`: the user for whom it is made, if that is another."""
+        """Pass a request to the core. `named` is the user on whose behalf a privileged client acts, if any."""
         user, asker = client.recorded_user, client.asker
         if named and not client.user and named != asker.user:
             user, asker = await subject_of(named) or named, dataclasses.replace(asker, acts_for=one_line(named))
@@ -481,7 +482,7 @@ class ClientApi:
         self._open[client.number, request.id] = _Open(counted, what, audit.is_lasting(request), asker, client)
         if (note := audit.begun(request, what, asker, self._node)) is not None:
             if isinstance(request, RunCommand):
-                self._note(note)  # each one: only root can ask for it
+                self._note(note)  # No rate limit, because only root can run commands.
             else:
                 self._reception.tell(client, note, LINES_MAX)
         async with self._passing.turn(client.seat.who):
@@ -496,7 +497,7 @@ class ClientApi:
 
 
 def _compiles(expression: str) -> bool:
-    """One that does not matches nothing, at once."""
+    """Return whether an XPath is valid. An invalid one is cheap, because it matches nothing."""
     try:
         finder(expression)
     except (SyntaxError, ValueError):
@@ -515,7 +516,7 @@ def _query_of(request: QueryCib) -> Request:
 
 
 async def _acting(client: ToolClient, named: str) -> str:
-    """Whose access lists hold for a request that names a user: who is limited can't act for another."""
+    """Return the user whose ACLs apply to a request. Only a privileged client can act as the `named` user."""
     return client.user or await subject_of(named)
 
 
@@ -525,7 +526,7 @@ async def _next_answer(client: ToolClient) -> None:
 
 
 async def _until_read(client: ToolClient) -> None:
-    """Before a long answer: wait until the user has read enough of others. Raises TooMuchUnread."""
+    """Wait until the user has read enough earlier replies, or raise `TooMuchUnread` on a timeout."""
     end = asyncio.get_running_loop().time() + UNREAD_S
     while client.is_crowded:
         if asyncio.get_running_loop().time() > end:

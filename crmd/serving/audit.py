@@ -1,7 +1,8 @@
-"""What the log says of requests: who changed what, and who was refused (pure).
+"""Builds the audit log records for changes and rejected requests.
 
-Questions are not told. What people do is (`notice`); attributes that agents set until the next start are told only to
-those who want to see more (`info`), since there may be several in a second.
+Successful queries are not logged. Administrators' changes are logged at `notice`. Transient attributes are logged at
+`info`, because agents may set several per second. Released tools parse the phrases "done for", "may not" and "change
+the CIB".
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ _ELEMENT = re.compile(rb"<([A-Za-z_][\w.-]*)(?:[^<>]*?\sid=(?:\"([^\"<>]*)\"|'([
 _PATCHED = re.compile(rb"<change\s[^<>]*>")
 _ATTRIBUTE = re.compile(rb"\s(operation|path)=(?:\"([^\"<>]*)\"|'([^'<>]*)')")
 LOOKED_AT = 64 * 1024
-"""So much of a request is looked at."""
+"""The number of bytes of a request that are scanned to describe it."""
 _SECRET = re.compile("passw|secret|key|token|credential", re.IGNORECASE)
 
 
@@ -146,7 +147,7 @@ def _changes(request: Request) -> list[CibChange]:
 
 
 def _patched(change: bytes, after: bytes) -> CibChange | None:
-    """One change of a patch; the version of the document is none that anybody made."""
+    """Describe one change in a patch. Return None for the automatic update of the CIB version."""
     told = {name: (quoted or other).decode(errors="replace") for name, quoted, other in _ATTRIBUTE.findall(change)}
     operation, path = told.get(b"operation", ""), told.get(b"path", "")
     if operation == "create":
@@ -173,14 +174,14 @@ def _attribute(request: UpdateAttribute) -> str:
 
 
 def begun(request: ClientRequest, what: Deed, asker: Asker, node: str) -> Note | None:
-    """Told at once of what may take this very node down."""
+    """Return the record to log before a request runs, if the request could take this node down."""
     if not isinstance(request, Fence | ConfirmFenced | RunCommand):
         return None
     return _note("notice", ASKED, f"{asker.told(node)} asks to {what.text}", asker)
 
 
 def ended(what: Deed, reply: ClientReply, asker: Asker, node: str, *, lasting: bool) -> Note | None:
-    """What became of it; `lasting`: not only an attribute until the next start."""
+    """Return the audit record for a finished request, if any. `lasting` is false for transient attributes."""
     match reply:
         case Failed(rc=rc, text=text) if rc in REFUSALS:
             return refused(what.text or "read", text, asker, node)
@@ -200,7 +201,7 @@ def ended(what: Deed, reply: ClientReply, asker: Asker, node: str, *, lasting: b
 
 
 def refused(what: str, why: str, asker: Asker, node: str) -> Note:
-    """Somebody may not do that."""
+    """Return the audit record for a request that was denied."""
     text = f"{asker.told(node)} may not {what}: {why}"
     return _note("notice", REFUSED, text, asker, request=one_line(what, _TEXT_MAX), reason=one_line(why, _TEXT_MAX))
 
@@ -211,7 +212,7 @@ def tried(request: ApplyCib, asker: Asker, node: str) -> Note:
 
 
 def is_lasting(request: ClientRequest) -> bool:
-    """Whether it is more than what agents say of their node all the time."""
+    """Return False for updates of transient attributes, which agents make constantly, and True otherwise."""
     return not isinstance(request, UpdateAttribute) or request.lifetime == "forever"
 
 

@@ -1,4 +1,4 @@
-"""What sbd and DRBD say of this node's disks, for those who may open no device themselves."""
+"""Reads this node's SBD and DRBD status for clients that cannot open the devices themselves."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from crmd.messages import Disks
 from stonith import sbd
 
 FRESH_S = 5.0
-"""However many ask, the disks are looked at once in this time."""
+"""How long the disk status is cached."""
 ANSWER_S = 5.0
 SPLIT_BRAINS = "/run/drbd/splitbrain"
-"""Where the handler that goes with ha_cluster_exporter leaves a file for each."""
+"""The directory in which ha_cluster_exporter's DRBD handler creates a file for each split brain."""
 _DRBD_MODULE = "/sys/module/drbd"
 _SPLIT = "drbd-split-brain-detected-"
 _PROGRAMS = ("usr/local/sbin", "usr/sbin", "sbin")
@@ -36,7 +36,7 @@ class DiskReader:
         self._processes: dict[tuple[str, ...], asyncio.subprocess.Process] = {}
 
     async def read(self, number: int) -> Disks:
-        """The answer to the request of this number."""
+        """Return the disk status as the reply to request `number`, refreshing the cache if necessary."""
         now = asyncio.get_running_loop().time
         async with self._turn:
             if now() - self._at > FRESH_S:
@@ -60,11 +60,11 @@ class DiskReader:
         program = shutil.which("drbdsetup", path=self._path)
         if program is None:
             return None
-        # It would load the module where that is not there yet: a question must not change the machine.
+        # drbdsetup would load the kernel module, and a query must not change the machine.
         return await self._output(program, "status", "--json") if self._module.exists() else b""
 
     async def _output(self, *words: str) -> bytes:
-        """Empty where it fails or does not end. No second one is begun beside one that hangs at its disk."""
+        """Return a command's output, or nothing if it fails, times out or is still hung from an earlier call."""
         if words in self._processes and self._processes[words].returncode is None:
             return b""
         nothing = asyncio.subprocess.DEVNULL

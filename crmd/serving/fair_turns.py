@@ -1,4 +1,4 @@
-"""Turns at something that only few can have at the same time: whoever waits does so behind his own requests only."""
+"""A semaphore that serves users in round-robin order, so that one user's backlog does not delay the others."""
 
 from __future__ import annotations
 
@@ -9,24 +9,23 @@ from contextlib import asynccontextmanager
 
 
 class FairTurns:
-    """Users take turns, however many requests each of them has.
-
-    Invariant: nobody waits who may have a turn.
-    """
+    """Shares a limited number of slots fairly between users. No request waits while a slot is available to it."""
 
     def __init__(self, at_once: int, *, of_one: int = 0, kept: int = 0) -> None:
-        """`of_one`: how many one user may have (0: all). `kept`: how many there are beyond `at_once` for those who are
-        trusted, for whom `of_one` does not hold either."""
+        """Create a semaphore with `at_once` slots, of which one user may hold `of_one` (0 for no limit).
+
+        Trusted users have `kept` additional slots and no per-user limit.
+        """
         self._at_once = at_once
         self._of_one = of_one or at_once
         self._kept = kept
         self._going_on: Counter[str] = Counter()
         self._waiting: dict[str, deque[tuple[asyncio.Future[None], bool]]] = {}
-        """By user; whose turn is next stands first."""
+        """The waiting requests by user, with the next user to be served first."""
 
     @asynccontextmanager
     async def turn(self, who: str, *, trusted: bool = False) -> AsyncIterator[None]:
-        """Wait for a turn of this user, and have it until the block ends."""
+        """Acquire a slot for user `who` for the duration of the `async with` block."""
         if who not in self._waiting and self._may(who, trusted=trusted):
             self._going_on[who] += 1
         else:
@@ -50,7 +49,7 @@ class FairTurns:
             await turn
         except asyncio.CancelledError:
             if not turn.cancelled():
-                self._end(who)  # it was given in the same moment
+                self._end(who)  # The slot was granted at the moment of cancellation.
             elif entry in (queue := self._waiting.get(who, deque())):
                 queue.remove(entry)
                 if not queue:
@@ -62,7 +61,7 @@ class FairTurns:
         if not self._going_on[who]:
             del self._going_on[who]
         if who in self._waiting:
-            self._waiting[who] = self._waiting.pop(who)  # behind all others
+            self._waiting[who] = self._waiting.pop(who)  # Move to the back of the queue.
         while (next_one := self._next()) is not None:
             queue = self._waiting.pop(next_one)
             turn, _ = queue.popleft()

@@ -1,4 +1,4 @@
-"""Lets tools in: who is at the other end of a connection, and whether there is room for one more of that user's."""
+"""Accepts client connections, identifies their users and enforces the connection quotas."""
 
 from __future__ import annotations
 
@@ -28,52 +28,52 @@ from ipc.limits import DOCUMENT_VARIABLE
 from ipc.note import Note
 
 LARGE_BYTES = 256 * 1024
-"""An answer of this length takes about 2 ms."""
+"""The size from which a message is treated as large. A reply of this size takes about 2 ms."""
 MACHINE_CONNECTIONS_MAX = 8192
-"""Those of tools on remote machines, which need no files and take nothing from users here."""
+"""The separate connection limit for clients on remote nodes, which use no local file descriptors."""
 PATIENCE_MAX = 8
-"""Refused connections of one user whose request is waited for, so that the refusal is its answer."""
+"""The number of a user's rejected connections that may wait for a request, so that the error can answer it."""
 
 
-# A tool's connection as the controller reads it: the length of a request is known before room is made for it.
+# Client connections. A request's length is checked before memory is allocated for it.
 
 
 REFUSAL_S = 2.0
-"""How long the request is waited for to which a refusal is the answer."""
+"""How long a rejected connection waits for the client's first request."""
 REFUSED_REQUEST_MAX = 64 * 1024
-"""A longer one is not read; then the refusal answers none."""
+"""The largest request that is read from a rejected connection."""
 _LENGTH_BYTES = 4
 
 
 class ToolConnection(unix.Connection):
-    """Reads one request at a time, in two steps."""
+    """A local client's connection, which reads each request's length separately from its body."""
 
     def __init__(self, accepted: unix.Connection) -> None:
-        """Take over a connection that was accepted and on which nothing was read or sent."""
+        """Wrap a newly accepted connection that has not been used yet."""
         super().__init__(accepted._reader, accepted._writer)  # noqa: SLF001 - both are one connection
         self.who = accepted.who
 
     async def announced(self) -> int | None:
-        """Wait for a request, and return how long it says that it is; None when the tool is gone."""
+        """Wait for the next request and return its length, or None if the client has disconnected."""
         head = await self.body(_LENGTH_BYTES)
         return None if head is None else int.from_bytes(head, "big")
 
     async def body(self, length: int) -> bytes | None:
-        """Read the request that was announced; None when the tool is gone."""
+        """Read `length` bytes, or return None if the client has disconnected."""
         try:
             return await self._reader.readexactly(length)
         except (ConnectionError, asyncio.IncompleteReadError):
             return None
 
     def abort(self) -> None:
-        """End the connection at once; what waits to be read is dropped."""
+        """Close the connection immediately and discard unsent replies."""
         self._writer.transport.abort()
 
     async def refuse(self, rc: int, text: str, *, patient: bool) -> None:
-        """Say why nothing is done here, as the answer to the first request; the caller closes the connection.
+        """Send an error and close the connection.
 
-        A tool has mostly sent its request by now, and waits for the answer of that number. Closed before that is read,
-        the connection would be reset, and the tool learn nothing. Without patience the answer has the number 0.
+        If `patient`, first read the client's request and use its ID. Closing with unread data would reset the
+        connection, and the client would not see the error. Otherwise the reply has ID 0.
         """
         number = 0
         if patient:
@@ -93,7 +93,7 @@ class ToolConnection(unix.Connection):
 
 @dataclass(slots=True, eq=False)
 class ToolClient:
-    """One connection, and what was asked over it."""
+    """A connected client with its identity, subscriptions and unanswered requests."""
 
     number: int
     connection: ToolConnection | MachineChannel
@@ -101,32 +101,32 @@ class ToolClient:
     asker: Asker
     shares: UserQuotas
     user: str = ""
-    """Whose access lists hold, as `cib.access.lists.Subject` writes it; empty for those who may act for others."""
+    """The user whose ACLs apply, formatted by `cib.access.lists.Subject`. Empty for privileged users."""
     subscriptions: list[Subscription] = field(default_factory=list)
     outstanding: set[int] = field(default_factory=set)
     answered: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set with every answer of the controller."""
+    """Set whenever the core answers one of the client's requests."""
     remote: bool = False
-    """Whether it is on another machine, which is no node of the cluster."""
+    """Whether the client runs on a machine that is not a cluster member."""
     machine: str = ""
-    """The remote node on which it is, or the host of its container."""
+    """The remote node on which the client runs, or the host of its container."""
     bundle: str = ""
-    """The node that its container is."""
+    """The bundle node in which the client runs, if any."""
     masked: MaskedCib | None = None
-    """What it reads there."""
+    """The masked CIB, for a client on a remote node or in a container."""
 
     @property
     def recorded_user(self) -> str:
-        """As `user`, with the name of those for whom no list holds: the CIB keeps who changed it."""
+        """The user to record as the author of a change. Unlike `user`, it also names root and hacluster."""
         return self.user or (self.asker.user if self.asker.user in EXEMPT else "")
 
     @property
     def is_crowded(self) -> bool:
-        """Whether this user has not read enough of what was sent before."""
+        """Whether the user's unread replies exceed the quota."""
         return self.shares.crowded(self.seat)
 
     def send(self, reply: ClientReply) -> None:
-        """Queue an answer. One that is long is not, where too much waits already."""
+        """Queue a reply. A large reply is replaced by an error if the user has too many unread replies."""
         if self.machine and isinstance(reply, ClusterState):
             reply = msgspec.structs.replace(reply, node=self.machine)
         try:
@@ -134,7 +134,7 @@ class ToolClient:
             if len(payload) < LARGE_BYTES or not self.is_crowded:
                 self.connection.send(payload)
             elif isinstance(reply, CibApplied):
-                self.connection.abort()  # it was done, so that no refusal would be true
+                self.connection.abort()  # The change was applied, so an error reply would be false.
             else:
                 self.connection.send(encode(Failed(reply.id, exit_codes.TRY_AGAIN, unread_text(self.asker.user))))
         except FrameTooLarge as error:
@@ -143,12 +143,12 @@ class ToolClient:
 
 
 def unread_text(user: str) -> str:
-    """Why a long answer is not given."""
+    """Return the error message for a user who has too many unread replies."""
     return f"other tools of {user} do not read what they were sent; end them and try again"
 
 
 class Reception:
-    """Owns the shares of users, and knows their names."""
+    """Admits client connections within their user's quota, and looks up user names and groups."""
 
     def __init__(self, note: Callable[[Note], None], connections_max: int = CONNECTIONS_MAX) -> None:
         self.shares = UserQuotas(connections_max)
@@ -161,7 +161,7 @@ class Reception:
         self._looking_up: dict[int, asyncio.Task[tuple[str, str]]] = {}
 
     async def admit(self, accepted: unix.Connection) -> ToolClient | None:
-        """Return who has connected; None when there was no room, which was said and written down."""
+        """Return the client for a new connection. If it exceeds a quota, reject and log it, and return None."""
         connection, peer, now = ToolConnection(accepted), accepted.peer, asyncio.get_running_loop().time()
         seat = Seat(
             f"uid {peer.uid}",
@@ -172,7 +172,7 @@ class Reception:
         )
         asker = Asker(f"uid{peer.uid}", peer.uid, pid=peer.pid)
         try:
-            # Before anything is waited for: whoever waits has a connection, too.
+            # Count the connection before the first await, because it already uses a file descriptor.
             _end(self.shares.enter(seat, now))
         except NoRoom as error:
             await self._refuse(connection, asker, str(error))
@@ -187,7 +187,7 @@ class Reception:
         return ToolClient(self._last, connection, seat, asker, self.shares, user)
 
     async def admit_machine(self, channel: MachineChannel, masked: MaskedCib) -> ToolClient | None:
-        """As `admit`, for a tool on a remote machine. It is the node's, whoever runs it there."""
+        """Admit a client on a remote node, like `admit`. All users there share that node's identity and quota."""
         node, shares, now = channel.machine, self._of_machines, asyncio.get_running_loop().time()
         seat = Seat(f"machine {node}", False, now, unread=lambda: channel.queued_bytes, end=channel.abort)
         try:
@@ -200,7 +200,7 @@ class Reception:
         return ToolClient(self._last, channel, seat, asker, shares, remote=True, machine=node, masked=masked)
 
     async def hand_over(self, client: ToolClient, request: ActFor) -> None:
-        """Make the connection that of a user who has logged in from another machine. Raises NoRoom."""
+        """Reassign a connection to an authenticated remote user. Raise `NoRoom` if that exceeds the user's quota."""
         user, before = one_line(request.user, NAME_MAX), client.asker
         client.user = await subject_of(request.user)
         if client.remote:  # hacluster, who acts for yet another user
@@ -216,11 +216,11 @@ class Reception:
             raise
 
     def tell(self, client: ToolClient, note: Note, most: int) -> None:
-        """Write down what a client may cause as often as it likes; `most` of it within a minute."""
+        """Log a record that a client can trigger at will, at most `most` times per minute."""
         self._notes.tell(f"{note.event} {client.seat.who}", note, most)
 
     async def _refuse(self, connection: ToolConnection, asker: Asker, text: str) -> None:
-        asker = replace(asker, program=program_at(asker.pid))  # it may be gone in a moment
+        asker = replace(asker, program=program_at(asker.pid))  # The process may exit at any moment.
         patient = self._refusing[asker.uid] < PATIENCE_MAX
         self._refusing[asker.uid] += patient
         try:
@@ -235,8 +235,10 @@ class Reception:
         self._notes.tell(f"connections {who}", Note("warning", "tool.no_room", told, asker.fields))
 
     async def _look_up(self, uid: int) -> tuple[str, str]:
-        """As `account_of`. For one user one thread asks a directory service, however many connections he has; and for
-        those who are trusted, whose groups mean nothing, only once."""
+        """Return `account_of` for a user, sharing one lookup between concurrent connections.
+
+        The result is cached for trusted users, whose groups are irrelevant.
+        """
         if uid in self._known:
             return self._known[uid]
         if uid in self._looking_up:
@@ -261,28 +263,28 @@ def _make_room(connection: ToolConnection) -> None:
 
 
 async def account_of(uid: int, *, trusted: bool) -> tuple[str, str]:
-    """The name of an account, and whose access lists hold for it: nobody's (empty) for those who are trusted."""
+    """Return an account's name and its ACL subject, which is empty for a trusted account."""
     name = "root" if uid == 0 else await asyncio.to_thread(name_of, uid)
     return name, "" if trusted else await subject_of(name)
 
 
 async def subject_of(user: str) -> str:
-    """Whose access lists hold for a user by name, the groups included; nobody's (empty) for root and hacluster."""
+    """Return a user's ACL subject, including groups. It is empty for root and hacluster."""
     if user in EXEMPT:
         return ""
-    # Names and groups may come from a directory service that is slow, or is away.
+    # The lookup may use a directory service that is slow or unavailable.
     return str(Subject(user, await asyncio.to_thread(groups_of, user)))
 
 
-# Who is at the other end of a connection on this machine, as the system tells it.
+# Identifying local clients
 
 
 CARRIERS = ("crmsh.warm", "pacekeeper")
-"""Programs that carry out the calls of tools; the name of their process is the tool's."""
+"""Programs that run tools on behalf of a launcher. They set their process name to the tool's name."""
 
 
 def program_at(pid: int) -> str:
-    """The name of a program on this machine."""
+    """Return the program name of a local process."""
     try:
         name = program_of(Path(f"/proc/{pid}/cmdline").read_text(errors="replace").split("\0"))
         if name in CARRIERS:
@@ -293,7 +295,7 @@ def program_at(pid: int) -> str:
 
 
 def program_of(words: list[str]) -> str:
-    """The program that a command line names: the script, where it is that of an interpreter."""
+    """Return the program name in a command line, or the script's name if the program is Python."""
     names = [Path(word).name for word in words if word and not word.startswith("-")]
     if len(names) > 1 and names[0].startswith("python"):
         return names[1]
@@ -301,7 +303,7 @@ def program_of(words: list[str]) -> str:
 
 
 def name_of(uid: int) -> str:
-    """The name of an account. It may ask a directory service, and so take long."""
+    """Return the user name for a UID. This may block on a directory service."""
     if uid == 0:
         return "root"
     try:
@@ -311,7 +313,7 @@ def name_of(uid: int) -> str:
 
 
 def trusted_accounts() -> frozenset[int]:
-    """Root, the cluster's own user by name, and the one as whom this process runs: access lists hold for none."""
+    """Return the UIDs that are exempt from ACLs: root, hacluster and this process's user."""
     try:
         return frozenset((0, os.geteuid(), pwd.getpwnam("hacluster").pw_uid))
     except KeyError:

@@ -1,4 +1,4 @@
-"""Tools on a remote machine, as the member that owns it has them: each is a channel of the link."""
+"""Multiplexes the connections of a remote node's tools as channels on the link to its owner."""
 
 from __future__ import annotations
 
@@ -15,26 +15,26 @@ from ipc.permissions import Who
 
 CHANNELS_MAX = 128
 REQUEST_BYTES_MAX = 64 * 1024
-"""Nothing that a machine may ask for is longer."""
+"""The maximum request size, which is enough for every request that a remote node may make."""
 WAITING_MAX = 64
-"""Requests of one tool that were not looked at yet."""
+"""The maximum number of queued requests per channel."""
 DRAINED_BYTES = 1024 * 1024
 DRAIN_S = 0.02
 
 
 class Outlet(Protocol):
-    """The link."""
+    """The sending side of the link to a remote node."""
 
     @property
     def queued_bytes(self) -> int:
-        """How much waits for the machine to read it."""
+        """The number of bytes waiting to be sent to the remote node."""
 
     def send(self, message: ToolBytes) -> None:
         """Queue a message."""
 
 
 class MachineChannel:
-    """Is to the client API what a `ToolConnection` is."""
+    """The connection of one tool on a remote node, with the same interface as `ToolConnection`."""
 
     who = Who.REMOTE
 
@@ -47,7 +47,7 @@ class MachineChannel:
         self._closed = False
 
     def put(self, payload: bytes) -> None:
-        """The tool asks."""
+        """Queue a request from the tool, or abort the channel if it exceeds the limits."""
         if len(self._requests) >= WAITING_MAX or len(payload) > REQUEST_BYTES_MAX:
             self.abort()
         elif not self._closed:
@@ -55,18 +55,18 @@ class MachineChannel:
             self._more.set()
 
     async def announced(self) -> int | None:
-        """Wait for a request, and return how long it is; None when the tool is gone."""
+        """Wait for the next request and return its length, or None if the tool has disconnected."""
         while not self._requests and not self._closed:
             self._more.clear()
             await self._more.wait()
         return len(self._requests[0]) if self._requests else None
 
     async def body(self, _length: int) -> bytes | None:
-        """The request that was announced."""
+        """Remove and return the next queued request."""
         return self._requests.popleft() if self._requests else None
 
     async def refuse(self, rc: int, text: str, *, patient: bool) -> None:
-        """Say why nothing is done, as the answer to the first request."""
+        """Answer the first request with an error and close the channel."""
         self.send(encode(Failed(number_of(self._requests[0]) if patient and self._requests else 0, rc, text)))
         self.abort()
 
@@ -77,22 +77,22 @@ class MachineChannel:
 
     @property
     def queued_bytes(self) -> int:
-        """How much waits for the machine, for whichever of its tools."""
+        """The number of unsent bytes on the link, across all its channels."""
         return self._link.queued_bytes
 
     async def drain(self) -> None:
-        """Wait until that is little."""
-        while self.queued_bytes > DRAINED_BYTES:  # noqa: ASYNC110 - the link tells nobody
+        """Wait until the link's send buffer is nearly empty."""
+        while self.queued_bytes > DRAINED_BYTES:  # noqa: ASYNC110 - the link has no drain event
             await asyncio.sleep(DRAIN_S)
 
     def close(self) -> None:
-        """End the tool's connection."""
+        """Close the channel and notify the remote node."""
         self.send(b"")
         self._closed = True
         self._more.set()
 
     def abort(self) -> None:
-        """End it, and drop what it has asked."""
+        """Close the channel and discard its queued requests."""
         self._requests.clear()
         self.close()
 
@@ -101,10 +101,13 @@ Serve = Callable[[MachineChannel], Coroutine[Any, Any, None]]
 
 
 class MachineChannels:
-    """Those of one link. A channel begins with its first request."""
+    """The tool channels on one link. A channel is opened by its first request."""
 
     def __init__(self, machine: str, link: Outlet, serve: Serve, is_known: Callable[[], bool]) -> None:
-        """`is_known`: whether the certificate that the link was made with is still the node's."""
+        """Create the multiplexer.
+
+        `is_known` returns whether the link's certificate is still registered for the node.
+        """
         self._machine = machine
         self._link = link
         self._serve = serve
@@ -112,7 +115,7 @@ class MachineChannels:
         self._open: dict[int, tuple[MachineChannel, asyncio.Task[None]]] = {}
 
     def take(self, said: ToolBytes) -> None:
-        """A request has come, or the end of a tool."""
+        """Route a request to its channel, or close the channel if the payload is empty."""
         number = said.channel
         if not said.payload:
             if number in self._open:
@@ -132,7 +135,7 @@ class MachineChannels:
             task.add_done_callback(lambda _: self._open.pop(number))
 
     def end(self) -> None:
-        """The link has ended. What was not begun is asked again of the next owner."""
+        """Abort all channels after the link has closed. The node resends unprocessed requests to its next owner."""
         for channel, _ in self._open.values():
             channel.abort()
 

@@ -1,4 +1,4 @@
-"""What tools on a remote machine or in a container may do (pure): what agents need, and nothing to take the cluster."""
+"""Restricts tools on remote nodes and in containers to what agents need, so that they cannot take over the cluster."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ from ipc import exit_codes
 from ipc.bundle_mounts import REPLICATION
 
 CERTIFICATE = "certificate"
-"""As `crmd.remote_access.machines` has it, which loads TLS."""
+"""A copy of the attribute name in `crmd.remote_access.machines`, because importing it would load TLS."""
 VALUE_MAX = 4096
 ATTRIBUTES_MAX = 1000
-"""Of one kind on one node; a machine adds none beyond."""
+"""The number of permanent or transient attributes per node above which a remote node cannot add more."""
 _NAME = re.compile(r"(?:#health|[A-Za-z0-9_])[\w.:#+@/-]{0,255}", re.ASCII)
 _STEERING = re.compile(r"(shutdown|terminate|standby|maintenance|(fail-count-|last-failure-|#).*)", re.IGNORECASE)
 _PAIRS = {
@@ -52,11 +52,11 @@ _BUNDLES = finder("bundle")
 
 
 class _Forbidden(Exception):
-    """Its text goes on from "may not"."""
+    """Raised for a forbidden request. The message completes the phrase "may not"."""
 
 
 def of_machine(request: ClientRequest, machine: str, document: Document, bundle: str = "") -> ClientRequest | Failed:
-    """The request as it is to be carried out, or its refusal. `bundle`: the node that asks from a container there."""
+    """Return a remote node's request in its permitted form, or an error. `bundle` names the calling bundle node."""
     try:
         return _permitted(request, _Asker(machine, bundle, document))
     except _Forbidden as what:
@@ -72,18 +72,18 @@ class _Asker:
     document: Document
 
     def node(self) -> str:
-        """Its own. Raises _Forbidden."""
+        """Return the caller's own node. Raise `_Forbidden` if its host does not have the claimed bundle."""
         if self.bundle:
             self._definition()
         return self.bundle or self.machine
 
     def is_near(self, node: str) -> bool:
-        """Whether that is its own node, its host, or another replica of its bundle."""
+        """Return whether `node` is the caller's own node, its host, or another replica of its bundle."""
         is_replica = bool(self.bundle) and _REPLICA.sub("", node) == self._definition().get("id") != node
         return is_replica or node in (self.machine, self.bundle)
 
     def has(self, resource: str) -> bool:
-        """Whether that is the resource in its container, or one that its machine runs or has probed."""
+        """Return whether a resource is in the caller's container, or has a history on the caller's remote node."""
         if self.bundle:
             return any(each.get("id") == resource for each in self._definition().iterchildren("primitive"))
         return resource in self._known_there()
@@ -102,7 +102,7 @@ class _Asker:
 
 
 def _permitted(request: ClientRequest, asker: _Asker) -> ClientRequest | Failed:
-    """Raises _Forbidden."""
+    """Return the request in its permitted form, or raise `_Forbidden`."""
     if getattr(request, "user", "") not in ("", *EXEMPT):
         raise _Forbidden("act for another user")
     match request:
@@ -132,7 +132,7 @@ def _check_attribute(request: UpdateAttribute, asker: _Asker) -> None:
     if request.lifetime == "forever":
         if not asker.is_near(request.node):
             raise _Forbidden("change permanent attributes of other nodes")
-        # The id of a value is made of the names of its set and its own, and could be that of a certificate's.
+        # An nvpair's ID is built from its set's name and its own, so it could collide with a certificate's.
         if name.lower().endswith(CERTIFICATE) or request.set_name:
             raise _Forbidden("change a certificate, or name a set of permanent attributes")
     if (_STEERING.fullmatch(name) or request.node == asker.bundle) and request.node != asker.node():
@@ -143,7 +143,7 @@ def _check_attribute(request: UpdateAttribute, asker: _Asker) -> None:
 
 
 def _replication(change: Request, asker: _Asker) -> Request:
-    """The one property that it may set, built anew from the words that were checked. Raises _Forbidden, CibError."""
+    """Rebuild a change of a replication property from its validated parts, or raise `_Forbidden` or `CibError`."""
     given = parse_input(change.xml, "the change")
     pairs = list(given.iter("nvpair"))
     name, value = (pairs[0].get(key, "") if len(pairs) == 1 else "" for key in ("name", "value"))

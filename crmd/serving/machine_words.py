@@ -1,6 +1,6 @@
-"""What a member takes from a remote machine (pure). A member's own executor is believed; a machine may be captured.
+"""Validates the messages from a remote node, which is not trusted because it may be compromised.
 
-What passes here goes to the DC and into the CIB, so it has to be something that an executor can have said.
+Accepted messages reach the DC and the CIB, so they must be ones that a genuine executor could have sent.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from lrmd.messages import ERROR_LINE_LENGTH, ERROR_LINES_MAX, AgentName, Finishe
 Said = MachineToMember | ToolBytes
 
 FRAME_BYTES_MAX = 16 * MIB
-"""The state of a machine with some thousand resources."""
+"""The maximum message size, which is enough for the state of several thousand resources."""
 TEXT_MAX = 8192
 _NUMBER_MAX = 1 << 53
 _NAME = re.compile(r"[\w][\w.:-]{0,1023}")
@@ -30,7 +30,7 @@ _decode: Callable[[bytes], Said] = msgpack_decoder(Said)
 
 
 def decode_from_machine(payload: bytes) -> Said:
-    """Raises ValueError or msgspec.DecodeError."""
+    """Decode and validate a remote node's message. Raise `ValueError` or `msgspec.DecodeError` if it is invalid."""
     message = _decode(payload)
     match message:
         case RemoteState(table=table):
@@ -98,7 +98,7 @@ def _check_operation(operation: Operation) -> None:
 
 
 def _check_resource_names(*names: str) -> None:
-    """What runs in a bundle on the machine is named RESOURCE@NODE."""
+    """Validate resource names, allowing the form RESOURCE@NODE for resources in bundles."""
     _check_names(*(part for name in names for part in name.split("@", 1)))
 
 

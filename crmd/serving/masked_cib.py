@@ -1,6 +1,6 @@
-"""The CIB as remote machines and containers read it (pure): without the values that look secret.
+"""Provides the CIB to remote nodes and containers, with values that look like secrets masked.
 
-Queries are made of a copy that lacks them. Masking the answer would not do: an XPath can ask for a letter at a time.
+Queries run on a masked copy. Masking only the result would let an XPath test a secret one character at a time.
 """
 
 from __future__ import annotations
@@ -24,20 +24,20 @@ _SECRET = re.compile("passw|passphrase|secret|key|token|credential|community", r
 _HAS_SECRET = re.compile(
     r"(?:pass|secret|token)\w{0,16}=|user\w{0,4}=[^,%]{1,128}%|://[^/@]{0,256}:[^/@]{1,256}@", re.I
 )
-"""As mount options and addresses may."""
+"""Matches credentials embedded in a value, such as mount options or a URL."""
 _FREE_TEXT = ("value", "options", "run-command", "description", "exit-reason")
 """XML attributes in which a secret may be embedded."""
 _WITH_TEXT = finder(f"descendant-or-self::*[{' or '.join(f'string(@{name})' for name in _FREE_TEXT)}]")
 _WITH_ERROR_OUTPUT = finder("descendant-or-self::lrm_rsc_op[@error-output]")
-"""One service must not read the log of another."""
+"""Finds the agents' error output, which is masked so that one service cannot read another's log."""
 _PRIMITIVES = finder("configuration/resources//primitive")
 _TEST = r"(?:\.\./)?@(?:id|uname|name) ?= ?(?:'[^']*'|\"[^\"]*\")"
 _IN_STATUS = re.compile(rf"/cib/status(?:/\w+(?:\[{_TEST}(?: (?:or|and) {_TEST})*\])*)+")
-"""What agents ask in every monitor; it cannot test a secret, and needs no copy unless the answer has one."""
+"""Matches agents' frequent status queries. They cannot test a secret, so they need the copy only if they return one."""
 
 
 class MaskedCib:
-    """A `LocalCib` that is the same for every user. Owns the copy, until the document changes."""
+    """A `LocalCib` with secrets masked. The masked copy is cached until the CIB changes."""
 
     def __init__(self, document: Callable[[], Document]) -> None:
         self._document = document
@@ -45,15 +45,15 @@ class MaskedCib:
 
     @property
     def original(self) -> Document:
-        """With all values."""
+        """The unmasked CIB."""
         return self._document()
 
     def changed(self) -> None:
-        """The document is another one."""
+        """Discard the cached copy after a CIB change."""
         self._copy = None
 
     def read(self, query: Request, user: str) -> bytes:
-        """XML of what a query finds. Raises CibError."""
+        """Return the XML that matches a query, with secrets masked, or raise `CibError`."""
         if _IN_STATUS.fullmatch(query.xpath) and not self._selects_secret(query.xpath):
             return read(self.original, query, Subject.of(user))
         if self._copy is None:
@@ -106,11 +106,11 @@ class MaskedCib:
         return True
 
     def limits(self, user: str) -> bool:
-        """A patch would tell the values."""
+        """Return True, so that subscribers never receive patches, which would reveal secrets."""
         return True
 
     def part(self, user: str) -> Part | None:
-        """No element is missing."""
+        """Return None, because masking hides values but no elements."""
         return None
 
     def version(self) -> tuple[int, int, int]:

@@ -1,4 +1,4 @@
-"""Every connection is an open file: the limit of this process has to hold as many as tools may have."""
+"""Raises the controller's file descriptor limit to fit the maximum number of client connections."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from crmd.serving.quotas import CONNECTIONS_MAX
 from ipc.note import Note
 
 OTHERS = 512
-"""The store, other daemons, workers, and connections that are about to be refused."""
+"""The file descriptors reserved for the store, other daemons, workers and connections about to be rejected."""
 
 
 def connections_that_fit(note: Callable[[Note], None], wanted: int = CONNECTIONS_MAX) -> int:
-    """Raise the limit in force as far as needed and allowed; return how many connections there can be."""
+    """Raise the soft file descriptor limit as far as needed and allowed, and return the resulting connection limit."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     needed = wanted + OTHERS
     if soft == resource.RLIM_INFINITY or soft >= needed:
@@ -30,7 +30,7 @@ def connections_that_fit(note: Callable[[Note], None], wanted: int = CONNECTIONS
 
 
 def is_shortage(context: Mapping[str, object]) -> bool:
-    """Whether asyncio reports that a connection could not be accepted for want of room; it tries again by itself."""
+    """Return whether asyncio failed to accept a connection for lack of descriptors or memory. It retries by itself."""
     error = context.get("exception")
     short = isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
     return short and "socket" in context

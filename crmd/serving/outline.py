@@ -1,4 +1,4 @@
-"""A large cluster at a glance, for who would need many seconds and gigabytes to read its document."""
+"""Summarises a large cluster for clients that would need many seconds and gigabytes to parse its CIB."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from crmd.messages import AskOutline, Outline
 from pengine.wire import Seen
 
 HISTORIES_MIN = 96_000
-"""Nodes times primitives from which on a cluster is large: its document has some 64 MiB then."""
+"""The product of nodes and primitives from which a cluster is large. Its CIB is then about 64 MiB."""
 
 
 def outline(request: AskOutline, document: Document, seen: Seen | None) -> Outline:
-    """`seen`: the last look at the services; None: there was none yet."""
+    """Return the summary of a large cluster. `seen` holds the latest service states, if there are any yet."""
     if seen is None or _count(document, "nodes", "node") * _count(document, "resources", "primitive") < HISTORIES_MIN:
         return Outline(request.id, "")
     stamp = f"{document.version} {seen.state}"

@@ -1,8 +1,8 @@
-"""What tools ask about private attributes: read here, changed by the DC (`crmd.dc.private_changes`).
+"""Handles clients' requests for private attributes. Reads are local, and changes go to `crmd.dc.private_changes`.
 
-Every change until the next start comes by, since an attribute that a node has keeps its kind, whatever the tool says:
-agents delete without `--private` what they have set with it. What is not private goes on to `crmd.serving.requests`,
-and so does everything under a DC that can't keep private attributes.
+All transient attribute updates pass through here, because an existing attribute stays private or public regardless of
+the request. Agents often delete a private attribute without `--private`. Other updates go on to
+`crmd.serving.requests`, as do all updates if the DC does not support private attributes.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ from ipc.units import Milliseconds
 
 PRIVATE_TIMER = Timer(Whose.TOOLS, "private")
 CHANGE_MS = 30_000
-"""How long a change waits for a DC, as one of the CIB does."""
+"""How long an update waits for a DC, the same as for a CIB write."""
 QUERY_MS = 10_000
-"""How long a question waits for a controller that has just started to be given what the others know."""
+"""How long a query waits for a newly started controller to receive the attributes from the other members."""
 
 
 @dataclass(slots=True)
@@ -44,7 +44,7 @@ class _Open:
 
 
 class PrivateRequests:
-    """Owns the requests that wait for this node's join, or for the DC's answer."""
+    """The private attribute requests that are waiting for this node's join or for the DC's reply."""
 
     def __init__(
         self,
@@ -64,13 +64,13 @@ class PrivateRequests:
         self._clients = clients
         self._open: dict[int, _Open] = {}
         self._moving = 0
-        """The number of the write that puts this node's attributes into the CIB; 0: there is none."""
+        """The number of the pending write that moves this node's private attributes into the CIB, or 0."""
         self._dampened: dict[str, dict[str, str]] = {}
-        """By name and node: the values that wait at the DC of the term below. Another DC is told them anew."""
+        """The dampened values held by the DC of `_dampened_in`, by name and node. Members resend them to a new DC."""
         self._dampened_in = NO_TERM
 
     def asked(self, event: ClientAsked, request: UpdateAttribute | QueryPrivate, now: Milliseconds) -> None:
-        """A tool asks."""
+        """Handle a client's attribute query or update, and start a timeout if it must wait."""
         is_query = isinstance(request, QueryPrivate)
         number = self._clients.next_number()
         self._open[number] = _Open(event, request)
@@ -79,10 +79,10 @@ class PrivateRequests:
             self._outbox.timer(PRIVATE_TIMER.of(number), now + (QUERY_MS if is_query else CHANGE_MS))
 
     def go_on(self, now: Milliseconds) -> None:
-        """Do what waited for a DC; what another one has not answered goes to the present one."""
+        """Retry the waiting requests, and resend those that an earlier DC did not answer."""
         member = self._member
         if self._kept.nodes and not member.dc_keeps_private and member.is_recorded and not self._moving:
-            # Each member brings its own.
+            # Each member writes its own attributes.
             self._moving = self._clients.next_number()
             requests = self._cib.set_private(self._me, self._kept.of(self._me))
             self._outbox.put(ToolWrite(self._moving, tuple(requests), "", "crmd", False))
@@ -92,7 +92,7 @@ class PrivateRequests:
                 self._outbox.cancel(PRIVATE_TIMER.of(number))
 
     def written(self, number: int) -> None:
-        """A write of the CIB for a tool ended, or that of this node's attributes."""
+        """Clear the in-memory attributes if the finished write was the one that moved them into the CIB."""
         if number != self._moving:
             return
         self._moving = 0
@@ -101,14 +101,17 @@ class PrivateRequests:
                 self._kept.put(node, {}, self._member.term)
 
     def answered(self, sender: str, answer: ForwardAnswer) -> None:
-        """Somebody answered. What a DC of the past has done may be unknown to the present one."""
+        """Complete a request if the current DC answered it.
+
+        An earlier DC's change may be unknown to the current one.
+        """
         entry = self._open.get(answer.number)
         if entry is not None and entry.sent_in == self._member.term and sender == entry.sent_in.dc:
             self._outbox.cancel(PRIVATE_TIMER.of(answer.number))
             self._close(answer.number, answer.reply)
 
     def dampened(self, news: Dampened) -> None:
-        """The DC tells of a value that waits, or of the end of the wait."""
+        """Track a dampened value that the DC announced, or drop an attribute's values when its delay ends."""
         if news.term != self._member.term:
             return
         if news.term != self._dampened_in:
@@ -121,12 +124,12 @@ class PrivateRequests:
             self._kept.note_deleted(news.node, news.name)
 
     def changed(self, patch: Patch) -> None:
-        """A tool at whichever node has changed the CIB."""
+        """Remember the transient attributes that a CIB patch deleted."""
         for node, name in deleted_attributes(patch, self._cib.document):
             self._kept.note_deleted(node, name)
 
     def expired(self, number: int) -> None:
-        """PRIVATE_TIMER fired."""
+        """Handle a request's timeout: answer a query from local data, or fail an update."""
         entry = self._open.get(number)
         if entry is None:
             return
@@ -139,7 +142,7 @@ class PrivateRequests:
     def _try(self, number: int, now: Milliseconds) -> None:
         entry, member = self._open[number], self._member
         if not member.joined_once and self._membership.view is not None:
-            return  # the others may know of attributes that were lost with the controller before this one
+            return  # Other members may have attributes that this node's previous controller lost.
         if isinstance(entry.request, QueryPrivate):
             self._close(number, self._read(entry.request, entry.event.user))
             return
@@ -159,7 +162,7 @@ class PrivateRequests:
             self._pass_on(number, replace(request, private=True, dampen_ms=0), now)
 
     def _values(self, node: str) -> dict[str, str]:
-        """While they are moved both places have them, and else only one."""
+        """Return a node's private attributes from memory and from the CIB, which both have them during a move."""
         return self._kept.of(node) | self._cib.private(node)
 
     def _is_private(self, request: UpdateAttribute) -> bool:
@@ -200,7 +203,7 @@ class PrivateRequests:
         return PrivateValues(0, values, waiting, tuple((node, name) for node, name, _ in gone))
 
     def _waiting(self) -> list[tuple[str, str, str]]:
-        """What was set here is newer than what the DC has told of it."""
+        """Return the unwritten dampened values. Values set on this node override those that the DC announced."""
         told = self._dampened if self._dampened_in == self._member.term else {}
         latest = {(node, name): value for name, values in told.items() for node, value in values.items()}
         latest |= {(node, name): value for node, name, value in self._clients.waiting_attributes()}

@@ -1,6 +1,6 @@
-"""Expensive XPath queries and dry runs are answered by a separate process, which is killed if it exceeds its limits.
+"""Runs expensive XPath queries and dry runs in a separate process, which is killed if it exceeds its limits.
 
-libxml2 can't be interrupted, and it may not look at a document that changes meanwhile: so the process gets a copy.
+libxml2 cannot be interrupted and must not read a document that is changing, so the process gets a copy of the CIB.
 """
 
 from __future__ import annotations
@@ -26,26 +26,26 @@ from ipc.output import rotation_waits
 
 PROCESSOR_S_MAX = 5.0
 ELAPSED_S_MAX = 45.0
-"""Less than tools wait for an answer."""
+"""The elapsed time limit, which is shorter than the clients' timeout."""
 MEMORY_MAX = 256 * MIB
-"""Beside what a document of that size needs."""
+"""The memory limit in addition to the allowance for the document."""
 DOCUMENT_FACTOR = 20
-"""So much more memory than text a document may take, with what is made of it for the answer."""
+"""The memory allowed for the parsed document and the result, as a multiple of the XML's size."""
 AT_ONCE = 2
-"""Of all users; root and the cluster have one more. The client API sees to that."""
+"""The number of concurrent processes that the client API allows. Root and hacluster get one more."""
 LOOK_EVERY_S = 0.05
 _TICKS = os.sysconf("SC_CLK_TCK")
 _PAGE = os.sysconf("SC_PAGE_SIZE")
 
 
 class QueryTookTooMuch(CibError):
-    """The process was ended."""
+    """Raised if the query process exceeded a limit or died."""
 
     rc = exit_codes.TIMEOUT
 
 
 class QueryProcesses:
-    """Answers queries, each by a process of its own."""
+    """Runs each expensive query in its own process, with CPU, memory and time limits."""
 
     def __init__(
         self,
@@ -53,13 +53,13 @@ class QueryProcesses:
         memory_max: int = MEMORY_MAX,
         command: Sequence[str] | None = None,
     ) -> None:
-        """`command` starts another process than ours, for tests."""
+        """Set the limits. Tests can pass `command` to replace the worker process."""
         self._processor_s_max = processor_s_max
         self._memory_max = memory_max
         self._command = list(command) if command is not None else child_command("crmd.serving.query_worker")
 
     async def answer(self, query: Request, user: str, document: bytes) -> bytes:
-        """Return what `cib.operations.read` does. Raises CibError, `QueryTookTooMuch` where it was ended."""
+        """Run `cib.operations.read` in a subprocess. Raise `CibError`, or `QueryTookTooMuch` if it exceeds a limit."""
         hint = "say more directly what is meant: //primitive[@id='x'] takes a moment in a CIB of any size"
         output, code = await self._run(Query(query, user, document), f"the XPath {query.xpath}", (hint,))
         try:
@@ -98,7 +98,7 @@ class QueryProcesses:
         finally:
             with contextlib.suppress(ProcessLookupError):
                 process.kill()
-            # Its pipes end with it. Left open they would outlive the event loop.
+            # Wait for the pipes to close, so that they do not outlive the event loop.
             await asyncio.wait((answering,))
         return output, process.returncode
 
@@ -117,7 +117,7 @@ class QueryProcesses:
 
 
 def _used(pid: int) -> tuple[float, int]:
-    """Processor time in seconds and memory in bytes; nothing for a process that has just ended."""
+    """Return a process's CPU time in seconds and resident memory in bytes, or zeros if it has exited."""
     try:
         fields = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace").rpartition(")")[2].split()
     except OSError:

@@ -1,5 +1,4 @@
-"""`python -m crmd.serving.query_worker`: answers one query or dry run, in a process that can be ended
-(`query_process`)."""
+"""The worker process that answers one expensive query or dry run for `crmd.serving.query_process`."""
 
 from __future__ import annotations
 
@@ -22,7 +21,7 @@ DRY_RUN = "--dry-run"
 
 
 class Query(msgspec.Struct, frozen=True):
-    """What is asked of which document, and for whom (as `cib.access.lists.Subject` writes it)."""
+    """A query, the CIB to run it on, and the ACL subject (formatted by `cib.access.lists.Subject`)."""
 
     query: Request
     user: str
@@ -30,7 +29,7 @@ class Query(msgspec.Struct, frozen=True):
 
 
 class QueryResult(msgspec.Struct, frozen=True):
-    """What was found, or where `rc` is not 0 why nothing was."""
+    """The XML that a query matched, or an error if `rc` is not 0."""
 
     xml: bytes = b""
     rc: int = 0
@@ -39,7 +38,7 @@ class QueryResult(msgspec.Struct, frozen=True):
 
 
 def answer(question: Query) -> QueryResult:
-    """Carry the query out."""
+    """Run a query and return its result or error."""
     try:
         return QueryResult(read(Document.from_bytes(question.document), question.query, Subject.of(question.user)))
     except CibError as error:
@@ -47,7 +46,7 @@ def answer(question: Query) -> QueryResult:
 
 
 def main() -> None:
-    """Answer the question on standard input."""
+    """Read a job from standard input and write its result to standard output."""
     become_ordinary()
     os.nice(NICENESS)
     data = sys.stdin.buffer.read()
@@ -58,7 +57,7 @@ def main() -> None:
         result = answer(msgspec.msgpack.decode(data, type=Query))
     sys.stdout.buffer.write(msgspec.msgpack.encode(result))
     sys.stdout.buffer.flush()
-    os._exit(0)  # the document is given back with the process
+    os._exit(0)  # Skip freeing the document.
 
 
 if __name__ == "__main__":

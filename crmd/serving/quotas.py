@@ -1,7 +1,6 @@
-"""What each user may have of the controller at the same time, so that nobody shuts out others (pure).
+"""Per-user quotas for connections, requests and subscriptions, so that no user can lock out the others.
 
-Root and the cluster's own user may have all of it, and a part is kept for them alone: agents run as root, and whoever
-has to mend something does too. Everybody else has a share of his own, by user and not by connection.
+Root and the cluster user have no quota, and some capacity is reserved for them, because agents and repairs run as root.
 """
 
 from __future__ import annotations
@@ -13,45 +12,45 @@ from dataclasses import dataclass
 from ipc.limits import MIB
 
 CONNECTIONS_MAX = 512
-"""Of all users together. A quarter is kept for root and the cluster, and one user may have an eighth."""
+"""The total connection limit. A quarter is reserved for trusted users, and any other user may have an eighth."""
 SILENT_S = 10.0
-"""Whoever has asked nothing for so long makes room when somebody else needs it."""
+"""A connection that has sent no request for this long after opening can be closed to make room."""
 OPEN_OF_ONE_MAX = 256
-"""Requests of one user that wait for an answer of the cluster, those of connections that are gone included."""
+"""The maximum number of unanswered requests per user, including those of closed connections."""
 OPEN_OF_LIMITED_MAX = 8000
-"""Those of all users with a share; the controller takes some more (`crmd.serving.requests.OPEN_MAX`)."""
+"""The limit on unanswered requests of all untrusted users. It is below `crmd.serving.requests.OPEN_MAX`."""
 WATCHES_OF_ONE_MAX = 64
 UNREAD_OF_ONE_MAX = 32 * MIB
-"""When so much was sent to one user and not read, he gets no further long answer until it is."""
+"""A user with more unread bytes than this gets no further large replies."""
 _TRUSTED = ""
 
 
 class NoRoom(Exception):
-    """There is nothing left of a share; the text says of which, for the user."""
+    """Raised if a quota is exhausted. The message is shown to the user."""
 
 
 @dataclass(slots=True, eq=False)
 class Seat:
-    """What one connection has."""
+    """One connection's use of its user's quota."""
 
     who: str
-    """Whose share it is taken from."""
+    """The user whose quota is charged."""
     trusted: bool
-    """Whether it is root's or the cluster's."""
+    """Whether the user is root or the cluster user."""
     since: float
     unread: Callable[[], int]
-    """How many bytes were sent and not read."""
+    """Returns the number of bytes that the client has not read."""
     end: Callable[[], None]
-    """Ends the connection, since the seat is somebody else's now."""
+    """Closes the connection when it is evicted."""
     silent: bool = True
-    """It has never asked anything."""
+    """Whether the connection has never sent a request."""
     watches: int = 0
     is_taken: bool = True
-    """False once it was given to somebody else."""
+    """False once the connection has been evicted or closed."""
 
 
 class UserQuotas:
-    """Owns the seats, and counts open requests."""
+    """Tracks the connections, subscriptions and unanswered requests of each user."""
 
     def __init__(self, connections_max: int = CONNECTIONS_MAX) -> None:
         self._max = connections_max
@@ -61,7 +60,10 @@ class UserQuotas:
         self._open: Counter[str] = Counter()
 
     def enter(self, seat: Seat, now: float) -> Seat | None:
-        """Take a connection in; return one that has to leave for it, if any. Raises NoRoom."""
+        """Admit a connection and return an idle one that must be closed for it, if any.
+
+        Raise `NoRoom` if it is rejected.
+        """
         leaving = self._in_the_way(seat, now)
         if leaving is not None:
             self.leave(leaving)
@@ -70,12 +72,12 @@ class UserQuotas:
         return leaving
 
     def leave(self, seat: Seat) -> None:
-        """A connection has ended."""
+        """Release a closed connection's quota."""
         self._seats.pop(seat, None)
         seat.is_taken = False
 
     def hand_over(self, seat: Seat, who: str, *, trusted: bool, now: float) -> Seat | None:
-        """A connection is another user's from now on. As `enter`; where that raises NoRoom, nobody has it."""
+        """Move a connection to another user's quota, like `enter`. After `NoRoom`, it counts against no quota."""
         self.leave(seat)
         seat.who, seat.trusted = who, trusted
         return self.enter(seat, now)
@@ -97,15 +99,14 @@ class UserQuotas:
         return silent
 
     def watch(self, seat: Seat) -> None:
-        """A connection watches the cluster (once more). Raises NoRoom."""
+        """Count a new subscription, or raise `NoRoom`."""
         count = sum(other.watches for other in self._of(seat))
         if count >= WATCHES_OF_ONE_MAX and not seat.trusted:
             raise NoRoom(f"this user watches the cluster {count} times already; end some and try again")
         seat.watches += 1
 
     def ask(self, seat: Seat) -> str:
-        """A request goes to the cluster: it counts until `answered` is told what this returns, however long its
-        connection lasts. Raises NoRoom."""
+        """Count a request, or raise `NoRoom`. It counts until the returned key is passed to `answered`."""
         own, limited = self._open[seat.who], self._open.total() - self._open[_TRUSTED]
         if not seat.trusted and (own >= OPEN_OF_ONE_MAX or limited >= OPEN_OF_LIMITED_MAX):
             whose = "this user has" if own >= OPEN_OF_ONE_MAX else "all users together have"
@@ -116,13 +117,13 @@ class UserQuotas:
         return counted
 
     def answered(self, counted: str) -> None:
-        """One of these requests was answered."""
+        """Release the quota of an answered request, using the key that `ask` returned."""
         self._open[counted] -= 1
         if not self._open[counted]:
             del self._open[counted]
 
     def crowded(self, seat: Seat) -> bool:
-        """Whether too much waits to be read by the user of a connection."""
+        """Return whether the connection's user has too many unread bytes."""
         return not seat.trusted and sum(other.unread() for other in self._of(seat)) > UNREAD_OF_ONE_MAX
 
     def _of(self, seat: Seat) -> Iterable[Seat]:
@@ -130,7 +131,9 @@ class UserQuotas:
 
 
 def _longest_silent(seats: list[Seat], now: float) -> Seat | None:
-    """Of the user who has most connections, so that nobody makes room for his own many by ending others' few."""
+    """Return the oldest idle connection of the user with the most connections, so that heavy users are
+    evicted first.
+    """
     silent = [seat for seat in seats if seat.silent and now - seat.since >= SILENT_S]
     if not silent:
         return None

@@ -1,4 +1,4 @@
-"""Which requests of the client API change nothing."""
+"""Identifies the read-only requests of the client API."""
 
 from crmd.messages import (
     AskClusterState,
@@ -20,7 +20,7 @@ from crmd.messages import (
 
 
 def only_reads(request: ClientRequest) -> bool:
-    """Whether a request leaves the cluster as it is."""
+    """Return whether a request is read-only."""
     match request:
         case QueryCib() | QueryNode() | QueryPrivate() | Subscribe() | AskOutline() | ReadIncidents():
             return True
@@ -29,5 +29,5 @@ def only_reads(request: ClientRequest) -> bool:
         case FenceHistory():
             return not request.cleanup
         case CheckFencing():
-            return request.last  # else it keeps a device busy
+            return request.last  # A new test occupies the devices.
     return False

@@ -1,8 +1,8 @@
-"""What tools ask of the controller: answered here, written through the replica, or passed on to the DC.
+"""Routes client requests in the controller's core: answers them locally, writes the CIB, or forwards them to the DC.
 
-Each request is answered exactly once. What only the DC can do (clean up, fence, wait until idle) goes there and comes
-back; when the DC changes meanwhile, a request that may be repeated is sent to the next one. A fencing may not: who was
-DC then goes on with it and tells the outcome, or nobody does and the answer says so.
+Each request is answered exactly once. If the DC changes, repeatable requests are resent to the new one. A fencing
+request is never resent. The previous DC completes it and reports the result, or the client is told that the outcome is
+unknown.
 """
 
 from __future__ import annotations
@@ -57,13 +57,13 @@ from lrmd.messages import AgentName, OperationStatus, Ran, RunOnce
 WAIT_TIMER = Timer(Whose.TOOLS, "wait")
 METADATA_TIMEOUT_MS = 30_000
 NUMBER_BITS = 20
-"""Room for the requests of one incarnation, which is a time in milliseconds: a million in the first one."""
+"""The shift that turns the controller's start time in milliseconds into its first request number."""
 OPEN_MAX = 10_000
-"""Requests that may be open at the same time; one beyond is refused. Users have less (`crmd.serving.quotas`)."""
+"""The maximum number of unanswered requests. The quotas in `crmd.serving.quotas` are lower."""
 
 
 class ToolWrite(msgspec.Struct, frozen=True, tag=True):
-    """Effect: write the CIB for a tool, whose request has this number here."""
+    """Effect: write to the CIB for the client request with this number."""
 
     number: int
     requests: tuple[CibRequest, ...]
@@ -79,11 +79,11 @@ class _Open:
     user: str
     asker: str
     dc: str
-    """To whom it was passed on; empty while nobody can be asked."""
+    """The DC to which the request was forwarded, or empty if there was no DC."""
 
 
 class ToolRequests:
-    """Open requests of this node's tools."""
+    """Tracks the unanswered requests of this node's clients."""
 
     def __init__(
         self,
@@ -96,10 +96,11 @@ class ToolRequests:
         all_know: Callable[[str], bool],
         has_heard: Callable[[], bool] = lambda: True,
     ) -> None:
-        """`incarnation` tells this controller from those before it on this node, `all_know` whether all members have
-        an ability, `has_heard` whether the DC has said that yet.
+        """Create the tracker.
 
-        The numbers of requests begin with it: the DC may still answer what an earlier one passed on to it.
+        Request numbers start from `incarnation`, because the DC may still answer requests of this node's previous
+        controller. `all_know` returns whether all members support a capability, and `has_heard` whether the DC has
+        reported that yet.
         """
         self._outbox = outbox
         self._me = me
@@ -113,17 +114,17 @@ class ToolRequests:
         self._errands_due = False
         self._last = incarnation << NUMBER_BITS
         self._dampened: dict[int, Forward] = {}
-        """Changes of attributes that were answered, and that no DC has said to have written yet."""
+        """The dampened updates that were confirmed to their clients but that no DC has written yet."""
         self._metadata: dict[int, int] = {}
-        """By their number at lrmd: the requests for which an agent's meta-data is read."""
+        """The client request number of each pending meta-data call, by lrmd request number."""
 
     def next_number(self) -> int:
-        """A number that no other request of this node has."""
+        """Allocate a request number that is unique on this node."""
         self._last += 1
         return self._last
 
     def asked(self, event: ClientAsked, now: Milliseconds) -> None:
-        """A tool asks."""
+        """Handle a client's request locally, or forward it to the responsible node."""
         request, user = self._by_name(event.request), event.user
         if len(self._open) >= OPEN_MAX:
             text = "too many requests are open, try again later"
@@ -158,7 +159,7 @@ class ToolRequests:
                 self._close(number, Failed(request.id, exit_codes.PROTOCOL, "this request is answered elsewhere"))
 
     def _by_name(self, request: ClientRequest) -> ClientRequest:
-        """People and scripts may call a node by its id."""
+        """Return the request with any node ID replaced by the node's name."""
         match request:
             case (
                 UpdateAttribute(node=node) | CleanupResource(node=node) | QueryNode(node=node) | CheckFencing(node=node)
@@ -169,7 +170,10 @@ class ToolRequests:
         return request
 
     def _may(self, user: str, request: CleanupResource | Fence | ConfirmFenced | CheckFencing) -> bool:
-        """Whether the user may write what will be recorded; to test a device keeps it busy, which is for the same."""
+        """Return whether the user may write the status that a request affects.
+
+        Testing a device needs the same right.
+        """
         document, subject = self._cib.document, Subject.of(user)
         if isinstance(request, CheckFencing):
             return may_change_status(document, subject, request.node)
@@ -178,7 +182,7 @@ class ToolRequests:
         return may_change_status(document, subject, request.target)
 
     def read(self, number: int, request: QueryNode, user: str) -> ForwardAnswer:
-        """A tool at another node wants to know what the CIB of this one says."""
+        """Answer a query of the local CIB for a client on another node."""
         try:
             return ForwardAnswer(number, CibContent(0, read(self._cib.document, request.request, Subject.of(user))))
         except CibError as error:
@@ -203,7 +207,10 @@ class ToolRequests:
             self._outbox.say(request.node, Forward(number, request, "", asker))
 
     def _send_errand_again(self, number: int, request: Errand, asker: str) -> None:
-        """Its answer may be lost with the view. A command is not run again: it is asked what came of it."""
+        """Resend a node task whose reply may have been lost.
+
+        For a command, only request its result, so that it runs once.
+        """
         if isinstance(request, RunCommand):
             request = ReadOutput(request.id, request.node, request.key, 0)
         if request.node in self._membership.names and (request.node == self._me or self._all_know(ERRANDS)):
@@ -213,7 +220,7 @@ class ToolRequests:
             self._close(number, Failed(request.id, exit_codes.TRY_AGAIN, text))
 
     def go_on(self) -> None:
-        """Ask again for errands once it is known what the members of a new term can do."""
+        """Resend the unanswered node tasks once the members' capabilities in the new term are known."""
         if self._errands_due and self._dc and self._has_heard():
             self._errands_due = False
             for number, entry in list(self._open.items()):
@@ -221,7 +228,10 @@ class ToolRequests:
                     self._send_errand_again(number, entry.request, entry.asker)
 
     def _change_files(self, number: int, request: ChangeFiles, user: str, asker: str) -> None:
-        """The halves of a cluster that fell apart must not go on with keys of their own."""
+        """Forward a change of ha.cf or authkeys to the DC.
+
+        It needs quorum, so that partitions do not get different keys.
+        """
         if not self._all_know(FILES):
             self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, *NOT_ALL))
         elif not (self._membership.quorum.config_writes or request.force or request.trial):
@@ -235,10 +245,11 @@ class ToolRequests:
         node, permanent = request.node or self._me, request.lifetime == "forever"
         is_left_over = request.value is None and not permanent and request.name in self._cib.transient(node)
         if not self.is_node(node) and not is_left_over:
-            # An entry for a mistyped name would have a vote, and be fenced; `terminate` for one would fence nobody.
+            # A mistyped name would create a node that has a vote and gets fenced, and `terminate` would miss its
+            # target.
             self._close(number, Failed(request.id, exit_codes.NO_SUCH, f"node '{node}' is not known"))
             return
-        # The DC has to hear of what overtakes a value that waits there, or it would write that one afterwards.
+        # The DC must learn of an update that overtakes a dampened value, or it would write the old value afterwards.
         if (request.dampen_ms or self._waits(node, request.name)) and self._may_wait(request, user):
             passed = msgspec.structs.replace(request, node=node, private=False)
             forward = self._dampened[number] = Forward(number, passed, user)
@@ -255,14 +266,17 @@ class ToolRequests:
             self._close(number, Done(request.id, changed=False))
 
     def is_node(self, name: str) -> bool:
-        """Whether there is a node of this name, be it a member that the CIB does not have yet."""
+        """Return whether a node exists, including a member that is not in the CIB yet."""
         document = self._cib.document
         if name == self._me or name in self._membership.names:
             return True
         return known_node_id(document, name) is not None or name in voteless_nodes(document)
 
     def waiting_attributes(self) -> list[tuple[str, str, str]]:
-        """Node, name and latest value of what tools have set here with a delay that is not over; empty: deleted."""
+        """Return the node, name and latest value of the pending local dampened updates.
+
+        An empty value is a deletion.
+        """
         requests = (forward.request for forward in self._dampened.values())
         latest = {(each.node, each.name): each.value or "" for each in requests if isinstance(each, UpdateAttribute)}
         return [(node, name, value) for (node, name), value in latest.items()]
@@ -272,8 +286,10 @@ class ToolRequests:
         return any(isinstance(each, UpdateAttribute) and (each.node, each.name) == (node, name) for each in waiting)
 
     def _may_wait(self, request: UpdateAttribute, user: str) -> bool:
-        """Whether the DC may write a change later: one that counts from what is there, or that access lists concern,
-        is written at once."""
+        """Return whether an update may be dampened.
+
+        Increments and updates that need an ACL check are written at once.
+        """
         counts = request.value is not None and (request.value.endswith("++") or "+=" in request.value)
         allowed = may_change_status(self._cib.document, Subject.of(user), request.node or self._me)
         return request.lifetime == "reboot" and not counts and allowed and self._all_know(DAMPENING)
@@ -292,7 +308,7 @@ class ToolRequests:
         self._outbox.put(ToExecutor(RunOnce(run, agent, "meta-data", METADATA_TIMEOUT_MS)))
 
     def ran(self, answer: Ran) -> None:
-        """An agent's meta-data is here."""
+        """Reply to a meta-data request with the agent's output."""
         number = self._metadata.pop(answer.request, None)
         entry = self._open.get(number) if number is not None else None
         if number is None or entry is None:
@@ -304,14 +320,14 @@ class ToolRequests:
         self._close(number, Failed(entry.request.id, exit_codes.NO_SUCH, text, (answer.errors,)))
 
     def executor_gone(self) -> None:
-        """lrmd died: what it was running for tools will not be answered."""
+        """Fail the pending meta-data requests, because lrmd has died."""
         for number in list(self._metadata.values()):
             entry = self._open[number]
             self._close(number, Failed(entry.request.id, exit_codes.NO_SUCH, "the executor died"))
         self._metadata.clear()
 
     def written(self, number: int, outcome: Outcome) -> None:
-        """The replica carried a tool's write out, or refused it."""
+        """Reply to a client whose CIB write was applied or rejected."""
         entry = self._open.get(number)
         if entry is None:
             return
@@ -325,14 +341,14 @@ class ToolRequests:
             self._close(number, Done(entry.request.id))
 
     def answered(self, answer: ForwardAnswer) -> None:
-        """The DC, or another node, answered."""
+        """Pass the reply to a forwarded request on to its client."""
         dampened = self._dampened.pop(answer.number, None)
         entry = self._open.get(answer.number)
         if entry is not None and dampened is None:
             self._close(answer.number, msgspec.structs.replace(answer.reply, id=entry.request.id))
 
     def controller_away(self, node: str) -> None:
-        """A member's controller ended, and with it the fencing that it was asked for as DC."""
+        """Fail the fencing requests and node tasks that were sent to a controller that has exited."""
         for number, entry in list(self._open.items()):
             if isinstance(entry.request, Fence) and entry.dc == node:
                 text = "the controller that did it has ended; whether the node was fenced is in the fencing history"
@@ -342,11 +358,11 @@ class ToolRequests:
                 self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
 
     def no_dc(self) -> None:
-        """Until another one is there, nothing can be passed on."""
+        """Record that there is no DC to forward requests to."""
         self._dc = ""
 
     def new_dc(self, dc: str) -> None:
-        """Another DC, or another term of the same: what the last one did not answer goes to it."""
+        """Resend the repeatable unanswered requests in a new DC term, and fail those whose replies may be lost."""
         self._dc, self._errands_due = dc, True
         for name in {entry.dc for entry in self._open.values() if entry.dc} - set(self._membership.names):
             self.controller_away(name)
@@ -361,13 +377,13 @@ class ToolRequests:
                     text = "the DC changed before all members had answered; enter it again, which does no harm"
                     self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
                 case Fence() if entry.dc:
-                    pass  # who was DC then goes on with it, and tells the outcome
+                    pass  # The previous DC completes the fencing and reports the result.
                 case Fence() | CleanupResource() | ConfirmFenced() | WaitIdle():
                     entry.dc = dc
                     self._outbox.put(TellDc(Forward(number, entry.request, entry.user, entry.asker)))
 
     def expired(self, number: int) -> None:
-        """WAIT_TIMER fired: a tool waited long enough."""
+        """Fail a `WaitIdle` request that has timed out."""
         entry = self._open.get(number)
         if entry is not None:
             self._close(number, Failed(entry.request.id, exit_codes.TIMEOUT, "the cluster was not idle in time"))

@@ -1,4 +1,4 @@
-"""What a tool that watches the CIB is sent; one that does not read is left behind and delays nobody."""
+"""Sends CIB and state changes to subscribed clients. A slow subscriber skips changes and never delays others."""
 
 import asyncio
 from collections.abc import Callable
@@ -12,61 +12,61 @@ from cib.requests import Request
 from crmd.messages import CibChanged, CibContent, ClientReply, ClusterState, Failed
 
 PART_PAUSE_S = 0.5
-"""How long changes are collected for a watcher who may read only a part, which is made anew each time."""
+"""How long changes are batched for a restricted subscriber, whose filtered CIB is rebuilt for each update."""
 BEHIND_BYTES_MAX = 8 * 1024 * 1024
-"""So much may wait for a watcher beside the document that it was sent; then it gets no more until it has read that."""
+"""The backlog, beyond the size of the CIB, above which updates pause until the subscriber has caught up."""
 
 
 class LocalCib(Protocol):
-    """What this node has of the CIB."""
+    """Read access to the local CIB, with ACL filtering."""
 
     def read(self, query: Request, user: str) -> bytes:
-        """XML of what a query finds, as far as the user may read it. Raises CibError."""
+        """Return the XML that matches a query, filtered by the user's ACLs, or raise `CibError`."""
 
     def limits(self, user: str) -> bool:
-        """Whether access lists hold for the user."""
+        """Return whether ACLs restrict the user."""
 
     def part(self, user: str) -> Part | None:
-        """What goes with the document where they may hide something from him."""
+        """Return the information that accompanies a CIB if ACLs may hide parts of it from the user."""
 
     def version(self) -> tuple[int, int, int]:
         """Version of the document."""
 
 
 class Outlet(Protocol):
-    """The connection of a watcher."""
+    """The send buffer of a subscriber's connection."""
 
     @property
     def queued_bytes(self) -> int:
-        """How much waits for him to read it."""
+        """The number of bytes that the subscriber has not read."""
 
     async def drain(self) -> None:
-        """Wait until that is little."""
+        """Wait until the send buffer is nearly empty."""
 
 
 class ReadableCib:
-    """The CIB as far as one user may read it."""
+    """The CIB filtered by one user's ACLs."""
 
     def __init__(self, replica: LocalCib, user: str) -> None:
-        """`user`: as `cib.access.lists.Subject` writes it; empty for those who may read everything."""
+        """Create the view. `user` is formatted by `cib.access.lists.Subject`, and is empty for unrestricted access."""
         self._replica = replica
         self._user = user
 
     def is_part(self) -> bool:
-        """Say whether access lists hold for the user now."""
+        """Return whether ACLs currently restrict the user."""
         return self._replica.limits(self._user)
 
     def part(self) -> Part | None:
-        """Return what goes with the document where they may hide something from him."""
+        """Return the information that accompanies the CIB if ACLs may hide parts of it from the user."""
         return self._replica.part(self._user) if self.is_part() else None
 
     def document(self) -> tuple[bytes, tuple[int, int, int]]:
-        """Return the XML and its version. Raises CibError where the user may read nothing."""
+        """Return the readable XML and its version. Raise `CibError` if the user has no read access."""
         return self._replica.read(Request("query"), self._user), self._replica.version()
 
 
 class Subscription:
-    """One watch. Invariant: what was sent, in order, always leads to a document that the cluster had."""
+    """One client's subscription. Applying its messages in order always yields a CIB that the cluster really had."""
 
     def __init__(
         self,
@@ -77,7 +77,10 @@ class Subscription:
         view: ReadableCib,
         crowded: Callable[[], bool] = lambda: False,
     ) -> None:
-        """`state` and `view` tell what holds now; `crowded`, whether too much waits for this user elsewhere."""
+        """Create a subscription to `state` and `view`.
+
+        `crowded` returns whether the user has too many unread replies.
+        """
         self._crowded = crowded
         self._number = number
         self._connection = connection
@@ -85,28 +88,28 @@ class Subscription:
         self._state = state
         self._view = view
         self._has_part = False
-        """Whether the document that was sent last is only what the user may read."""
+        """Whether the last CIB sent was filtered by ACLs."""
         self._due: asyncio.TimerHandle | None = None
-        """When the next such document is sent."""
+        """The timer for sending the next filtered CIB."""
         self._ended = False
         self._document_bytes = 0
         self._catching_up: asyncio.Task[None] | None = None
 
     def start(self) -> None:
-        """Send the state and the whole document. Raises CibError where the user may read nothing of it."""
+        """Send the cluster state and the whole CIB. Raise `CibError` if the user has no read access."""
         document = self._view.document()
         self._send_state()
         self._send_document(document[0])
 
     def state_changed(self, state: ClusterState) -> None:
-        """The controller's state is another one."""
+        """Send a new cluster state, unless the subscriber is behind."""
         if self._keeps_up():
             self._send(replace(state, id=self._number))
 
     def patched(self, patch: Callable[[], bytes], version: tuple[int, int, int]) -> None:
-        """The document changed.
+        """Send a CIB patch, unless the subscriber is behind.
 
-        A patch tells also of what the user may not read: in its place the readable part is sent, but not each time.
+        A patch could reveal hidden data, so a restricted user gets the whole filtered CIB after a short delay instead.
         """
         if not self._keeps_up():
             return
@@ -117,12 +120,12 @@ class Subscription:
             self._send(CibChanged(self._number, patch(), version))
 
     def replaced(self) -> None:
-        """The document is another one."""
+        """Send the whole CIB again, unless the subscriber is behind."""
         if self._keeps_up():
             self._send_anew()
 
     def end(self) -> None:
-        """The connection is gone, or the user may read nothing any more."""
+        """End the subscription after a disconnection or the loss of read access."""
         self._ended = True
         if self._catching_up is not None:
             self._catching_up.cancel()
@@ -131,7 +134,7 @@ class Subscription:
 
     def _send_state(self) -> None:
         state = self._state(self._number)
-        if isinstance(state, ClusterState):  # a controller that begins has none yet
+        if isinstance(state, ClusterState):  # A starting controller has no state yet.
             self._send(state)
 
     def _send_part(self) -> None:
@@ -162,9 +165,9 @@ class Subscription:
         return self._catching_up is None
 
     async def _catch_up(self) -> None:
-        """Once all was read that waits, the whole document takes the place of the patches that were left out."""
+        """Wait for the subscriber to read its backlog, then send the whole CIB in place of the skipped patches."""
         await self._connection.drain()
-        while self._crowded():  # noqa: ASYNC110 - of other connections nobody tells when they are read
+        while self._crowded():  # noqa: ASYNC110 - the user's other connections have no drain event
             await asyncio.sleep(PART_PAUSE_S)
         self._catching_up = None
         self._send_state()
