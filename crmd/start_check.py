@@ -69,11 +69,19 @@ def _fencing(path: Path, stonith: tuple[StonithLine, ...], *, is_imported: bool)
             continue
         if not can_fence_with(agent):
             package = "" if agent.startswith("fence_") else f" (package {PACKAGE})"
-            text = f"there is no fence agent '{agent}' on this node{package}; it can't fence with this device"
+            text = f"fence agent '{agent}' is not installed{package}, so this node cannot use the device"
             problems.append(Problem("warning", path, each.line, text))
         if not is_imported:
-            text = f"{each.words[0]}: devices are imported together with haresources, which has no line"
-            problems.append(Problem("warning", path, each.line, text, expected="`crm configure primitive` for it"))
+            text = f"{each.words[0]}: this device will not be imported, because haresources is missing or empty"
+            problems.append(
+                Problem(
+                    "warning",
+                    path,
+                    each.line,
+                    text,
+                    expected="a fencing resource created with `crm configure primitive`",
+                )
+            )
     return problems
 
 

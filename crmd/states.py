@@ -80,19 +80,19 @@ class FsaAction(Enum):
     """An action that the controller performs during a state change."""
 
     VOTE = "start the election of this view"
-    RESIGN = "give up what only a DC does"
-    FORGET_DC = "take orders from nobody"
-    OFFER = "begin the term: offer the members to join"
+    RESIGN = "end the term as DC"
+    FORGET_DC = "stop accepting action requests"
+    OFFER = "begin the term and send join offers"
     WAIT_FOR_OFFER = "wait for the winner's offer"
-    REQUEST = "tell the DC this node's state"
-    SERVE = "take orders of the DC"
+    REQUEST = "report this node's state to the DC"
+    SERVE = "accept the DC's action requests"
     INTEGRATE = "wait for the members' state"
     FINALIZE = "distribute the agreed CIB"
     RECORD = "write the members' state into the CIB"
-    COMPUTE = "ask the policy engine as soon as nothing is in flight"
+    COMPUTE = "request a scheduler run"
     EXECUTE = "carry out the graph"
     REST = "set the recheck timer"
-    DEPART = "order and take nothing any more"
+    DEPART = "leave the cluster"
 
 
 class FsaStep(NamedTuple):
@@ -114,13 +114,13 @@ _OUT = FsaStep(State.STARTING, (FsaAction.RESIGN, FsaAction.FORGET_DC))
 _ACCEPT = FsaStep(State.PENDING, (FsaAction.RESIGN, FsaAction.REQUEST))
 _DEPART = FsaStep(State.STOPPING, (FsaAction.RESIGN, FsaAction.FORGET_DC, FsaAction.DEPART))
 
-_NO_VIEW = Impossible("there is no view, so nobody can be elected, join or compute")
+_NO_VIEW = Impossible("elections, joins and scheduling require a membership")
 _NOT_ELECTING = Impossible("an election ends once in each round")
-_NOT_DC = Impossible("only a DC does this")
+_NOT_DC = Impossible("this input is valid only on the DC")
 _NOT_YET = Impossible("the members have not joined")
-_ONCE = Impossible("it was done in an earlier state of this term")
-_OWN_OFFER = Impossible("a DC accepts another's offer only after it resigned, which begins an election")
-_LEFT = Impossible("this node has left and takes part in nothing")
+_ONCE = Impossible("this step was already completed in the current term")
+_OWN_OFFER = Impossible("a DC must resign before it accepts another node's offer")
+_LEFT = Impossible("this node has already left the cluster")
 
 _DC_STATES = (
     State.INTEGRATION,
@@ -182,7 +182,7 @@ _DC_ROWS: dict[State, dict[FsaInput, FsaStep | Impossible]] = {
         FsaInput.REJOIN: _REJOIN,
         FsaInput.COMPUTE: _COMPUTE,
         FsaInput.GRAPH: Impossible("a graph is asked for only in S_POLICY_ENGINE"),
-        FsaInput.NOTHING_TO_DO: Impossible("it is idle already"),
+        FsaInput.NOTHING_TO_DO: Impossible("the DC is already idle"),
     },
 }
 

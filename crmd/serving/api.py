@@ -257,7 +257,7 @@ class ClientApi:
         trusted = client.seat.trusted
         longest = MAX_FRAME_BYTES if trusted else self._large_max
         if length > longest:
-            text = f"a request of {length} bytes is too long: at most {longest} are taken"
+            text = f"the request is too large: {length} bytes, but the limit is {longest}"
             await client.connection.refuse(exit_codes.PROTOCOL, text, patient=False)
             return False
         is_large = length > LARGE_BYTES and not trusted
@@ -279,7 +279,7 @@ class ClientApi:
         try:
             request = decode_request(payload)
         except MalformedClientMessage as error:
-            client.send(Failed(error.id, exit_codes.PROTOCOL, f"the request is not understood: {error}"))
+            client.send(Failed(error.id, exit_codes.PROTOCOL, f"invalid request: {error}"))
             return
         try:
             masked = client.masked
@@ -317,7 +317,7 @@ class ClientApi:
             case FromBundle():
                 self._from_bundle(client, request)
             case UpdateAttribute(node="") if client.remote:
-                text = "this machine is no node of the cluster: say which one is meant"
+                text = "specify a node name: this machine is not a cluster node"
                 client.send(Failed(request.id, exit_codes.USAGE, text))
             case ApplyCib() | UpdateAttribute():
                 self._refuse_costly(request)
@@ -332,16 +332,18 @@ class ClientApi:
             case ChangeFiles():
                 await self._for_root(client, request, Deed.CHANGE_FILES, "change ha.cf and authkeys")
             case RunCommand() | ReadOutput() | LookAround():
-                await self._for_root(client, request, Deed.RUN_COMMANDS, "have nodes run something")
+                await self._for_root(client, request, Deed.RUN_COMMANDS, "run commands on cluster nodes")
             case AskOutline():
                 client.send(Outline(request.id, "") if self._hides_from(client) else self._outline(request))
             case ReadIncidents() if self._hides_from(client):
-                self._refuse(client, request, "incidents are for those from whom the access lists hide nothing")
+                self._refuse(
+                    client, request, "permission denied: reading incidents requires read access to the whole CIB"
+                )
             case AskDisks():
                 client.send(Disks(request.id) if self._hides_from(client) else await self._disks.read(request.id))
             case AskMessaging():
                 status = await self._messaging()
-                silent = Failed(request.id, exit_codes.UNAVAILABLE, "the messaging layer does not answer")
+                silent = Failed(request.id, exit_codes.UNAVAILABLE, "the heartbeat daemon is not responding")
                 client.send(Messaging(request.id, status) if status is not None else silent)
             case (
                 CleanupResource()
@@ -389,7 +391,7 @@ class ClientApi:
         if not client.remote and may(client.connection.who, deed):
             await self._hand_over(client, request)
         else:
-            self._refuse(client, request, f"only {those_who_may(deed)} may {words}, and on a node")
+            self._refuse(client, request, f"only {those_who_may(deed)} may {words}, and only from a cluster node")
 
     def _refuse(self, client: ToolClient, request: ClientRequest, text: str) -> None:
         failed = Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
@@ -474,7 +476,7 @@ class ClientApi:
         if named and not client.user and named != asker.user:
             user, asker = await subject_of(named) or named, dataclasses.replace(asker, acts_for=one_line(named))
         if len(client.outstanding) >= MAX_OUTSTANDING or request.id in client.outstanding:
-            text = f"this connection has {len(client.outstanding)} requests without an answer; wait for them first"
+            text = f"this connection has {len(client.outstanding)} unanswered requests; wait for their replies"
             raise NoRoom(text)
         counted = client.shares.ask(client.seat)
         what = audit.deed(request)

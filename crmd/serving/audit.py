@@ -103,7 +103,7 @@ def _description(request: ClientRequest) -> str:
         case ConfirmFenced(target=target):
             return f"confirm that {target} is down"
         case FenceHistory(target=target, cleanup=True):
-            return f"clean up the history of fencing of {target or 'all nodes'}"
+            return f"clean up the fencing history of {target or 'all nodes'}"
         case ChangeFiles(change=change, trial=False):
             return f"change the nodes' files: {_files(change)}"
         case CheckFencing(node=node, last=False):
@@ -121,21 +121,21 @@ def _files(change: FileChange | None) -> str:
         case RemoveNode(node):
             return f"remove {node}"
         case MoveAddress(old, new):
-            return f"{new} for {old}"
+            return f"replace address {old} with {new}"
         case AddKey(number):
             return f"add key {number}"
         case SealWith(number):
-            return f"seal with key {number}"
+            return f"switch to key {number}"
         case DropKeys(but):
-            return f"drop all keys but {but}"
+            return f"remove all keys except {but}"
         case SetTimes(keepalive_ms, deadtime_ms):
             return f"keepalive {keepalive_ms}ms, deadtime {deadtime_ms}ms"
         case MeasureTimes(on):
-            return "measure pauses and round trips" if on else "measure no more"
+            return "measure pauses and round trips" if on else "stop measuring pauses and round trips"
         case PutRingFiles(boxes=boxes):
-            return "a new key for Corosync" if boxes else "another corosync.conf"
+            return "install a new Corosync key" if boxes else "replace corosync.conf"
         case None:
-            return "read them again"
+            return "reload them"
 
 
 def _changes(request: Request) -> list[CibChange]:
@@ -169,7 +169,7 @@ def _attribute(request: UpdateAttribute) -> str:
     if request.value is None:
         return f"delete {what}"
     value = "(hidden)" if request.private or _SECRET.search(request.name) else request.value
-    until = " until its next start" if request.lifetime == "reboot" else ""
+    until = " until the node restarts" if request.lifetime == "reboot" else ""
     return f"set {what} to {value}{until}"
 
 

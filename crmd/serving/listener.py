@@ -138,13 +138,16 @@ class ToolClient:
             else:
                 self.connection.send(encode(Failed(reply.id, exit_codes.TRY_AGAIN, unread_text(self.asker.user))))
         except FrameTooLarge as error:
-            text = f"the answer is too long: {error} ({DOCUMENT_VARIABLE} in the daemons' environment changes that)"
+            text = (
+                f"the reply is too large: {error} (set {DOCUMENT_VARIABLE} in the daemons' environment to "
+                "raise the limit)"
+            )
             self.connection.send(encode(Failed(reply.id, exit_codes.TRY_AGAIN, text)))
 
 
 def unread_text(user: str) -> str:
     """Return the error message for a user who has too many unread replies."""
-    return f"other tools of {user} do not read what they were sent; end them and try again"
+    return f"other programs run by {user} are not reading their replies from the cluster; stop them and try again"
 
 
 class Reception:
@@ -231,7 +234,7 @@ class Reception:
         self._tell_refusal(replace(asker, user=name), f"uid {asker.uid}", text)
 
     def _tell_refusal(self, asker: Asker, who: str, text: str) -> None:
-        told = f"a connection of {asker.user} was refused: {text}"
+        told = f"rejected a connection by {asker.user}: {text}"
         self._notes.tell(f"connections {who}", Note("warning", "tool.no_room", told, asker.fields))
 
     async def _look_up(self, uid: int) -> tuple[str, str]:
@@ -257,7 +260,7 @@ def _end(seat: Seat | None) -> None:
 
 
 def _make_room(connection: ToolConnection) -> None:
-    text = f"nothing was asked for {SILENT_S:g} s, and others need the connection"
+    text = f"the connection was closed to make room for others, because it sent no request for {SILENT_S:g} s"
     connection.send(encode(Failed(0, exit_codes.TRY_AGAIN, text)))
     connection.close()
 

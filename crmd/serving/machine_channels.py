@@ -121,12 +121,16 @@ class MachineChannels:
             if number in self._open:
                 self._open[number][0].close()
         elif not self._is_known():
-            text = f"the certificate of this machine is not that of {self._machine} any more"
+            text = f"this machine's certificate is no longer registered for {self._machine}"
             self._refuse(said, exit_codes.INSUFFICIENT_PRIVILEGES, text)
         elif number in self._open:
             self._open[number][0].put(said.payload)
         elif len(self._open) >= CHANNELS_MAX:
-            self._refuse(said, exit_codes.TRY_AGAIN, f"{CHANNELS_MAX} tools of this machine are connected; end some")
+            self._refuse(
+                said,
+                exit_codes.TRY_AGAIN,
+                f"this remote node has reached the limit of {CHANNELS_MAX} connected tools; stop some and try again",
+            )
         else:
             channel = MachineChannel(self._machine, number, self._link)
             channel.put(said.payload)

@@ -61,7 +61,7 @@ def of_machine(request: ClientRequest, machine: str, document: Document, bundle:
         return _permitted(request, _Asker(machine, bundle, document))
     except _Forbidden as what:
         where = f"in the bundle {bundle[:64]}" if bundle else f"on the remote node {machine}"
-        text = f"tools {where} may not {what}; enter it on a member of the cluster"
+        text = f"tools {where} may not {what}; run the command on a full cluster node"
         return Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
 
 
@@ -122,13 +122,13 @@ def _permitted(request: ClientRequest, asker: _Asker) -> ClientRequest | Failed:
             return request
         case AskClusterState() | AskMessaging() | AskOutline() | AskDisks() | ListDivergences():
             return request
-    raise _Forbidden("do that: they read, set attributes, and clean up on their own node")
+    raise _Forbidden("make this request (they can only read, set attributes and clean up their own node)")
 
 
 def _check_attribute(request: UpdateAttribute, asker: _Asker) -> None:
     name = request.name
     if not _NAME.fullmatch(name) or len(request.value or "") > VALUE_MAX:
-        raise _Forbidden(f"set an attribute of such a name, or one longer than {VALUE_MAX} characters")
+        raise _Forbidden(f"set an attribute with an invalid name, or with a value longer than {VALUE_MAX} characters")
     if request.lifetime == "forever":
         if not asker.is_near(request.node):
             raise _Forbidden("change permanent attributes of other nodes")
@@ -150,7 +150,7 @@ def _replication(change: Request, asker: _Asker) -> Request:
     set_id = given.get("id", "")
     is_own = name.endswith(REPLICATION) and _NAME.fullmatch(name) and asker.has(name.removesuffix(REPLICATION))
     if not is_own or len(value) > VALUE_MAX:
-        raise _Forbidden(f"change a property but RESOURCE{REPLICATION} of a resource of their own")
+        raise _Forbidden(f"change any cluster property except RESOURCE{REPLICATION} for one of their own resources")
     section = asker.document.section("crm_config")
     present = _PROPERTIES(section) if section is not None else []
     if same := [each for each in present if each.get("name") == name]:
@@ -159,7 +159,7 @@ def _replication(change: Request, asker: _Asker) -> Request:
         )
     identifier = f"{set_id}-{name}"
     if not _REPLICATION_SET.fullmatch(set_id) or any(each.get("id") == identifier for each in present):
-        raise _Forbidden(f"keep {name} in a set of that name")
+        raise _Forbidden(f"store {name} in that property set")
     made = new_element("cluster_property_set", id=set_id)
     add_element(made, "nvpair", id=identifier, name=name, value=value)
     return Request("modify", "crm_config", xml=serialise(made), allow_create=True)

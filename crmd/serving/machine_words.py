@@ -44,7 +44,7 @@ def decode_from_machine(payload: bytes) -> Said:
                 _check_resource(resource)
         case Results():
             if message.fencing is not None:
-                raise ValueError("a machine has no fencing devices")
+                raise ValueError("a remote node cannot report fencing operations")
             for result in message.results:
                 _check_result(result)
         case OrderDone():
@@ -69,7 +69,7 @@ def _check_resource(state: ResourceState) -> None:
 
 def _check_agent(agent: AgentName) -> None:
     if (agent.provider, agent.type) == ("pacemaker", "remote"):
-        raise ValueError("a machine holds no connection to another")
+        raise ValueError("a remote node cannot hold a connection to another remote node")
     _check_texts(agent.standard, agent.provider, agent.type)
 
 
@@ -94,7 +94,7 @@ def _check_operation(operation: Operation) -> None:
     _check_texts(operation.transition_key, operation.container)
     for values in (operation.parameters, operation.meta):
         if not all(map(_PARAMETER.fullmatch, values)) or any(map(_NOT_IN_XML.search, values.values())):
-            raise ValueError("a parameter is none of a configuration")
+            raise ValueError("an operation has an invalid parameter name or value")
 
 
 def _check_resource_names(*names: str) -> None:
@@ -104,7 +104,7 @@ def _check_resource_names(*names: str) -> None:
 
 def _check_names(*names: str) -> None:
     if not all(map(_NAME.fullmatch, names)):
-        raise ValueError("a name is none of a configuration")
+        raise ValueError("invalid resource, node or action name")
 
 
 def _check_texts(*texts: str) -> None:

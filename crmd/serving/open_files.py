@@ -24,7 +24,10 @@ def connections_that_fit(note: Callable[[Note], None], wanted: int = CONNECTIONS
     if allowed == needed:
         return wanted
     fit = max(8, min(wanted, allowed // 2))
-    text = f"only {fit} connections of tools are taken, not {wanted}: this process may open {hard} files, not {needed}"
+    text = (
+        f"limiting client connections to {fit} instead of {wanted}: the open file limit is {hard}, but "
+        f"{needed} is needed"
+    )
     note(Note("warning", "files.limit", text, {"limit": hard}))
     return fit
 

@@ -136,7 +136,7 @@ class PrivateRequests:
         if isinstance(entry.request, QueryPrivate):
             self._close(number, self._read(entry.request, entry.event.user))
             return
-        text = f"no DC answered within {CHANGE_MS // 1000} s; whether the change is or will be in force is not known"
+        text = f"no DC answered within {CHANGE_MS // 1000} s; the change may or may not take effect"
         self._close(number, Failed(0, exit_codes.TIMEOUT, text))
 
     def _try(self, number: int, now: Milliseconds) -> None:
@@ -180,7 +180,7 @@ class PrivateRequests:
         except CibError as error:
             return Failed(0, error.rc, error.text, error.details)
         if not rights.write:
-            text = f"the access lists do not let you change the attribute {name} of {node}"
+            text = f"permission denied: the ACLs do not allow you to change the attribute {name} of {node}"
             return Failed(0, exit_codes.INSUFFICIENT_PRIVILEGES, text)
         why = excess(node, self._values(node), name, request.value)
         return Failed(0, exit_codes.DATA_ERROR, why) if why else None

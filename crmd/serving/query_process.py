@@ -60,12 +60,12 @@ class QueryProcesses:
 
     async def answer(self, query: Request, user: str, document: bytes) -> bytes:
         """Run `cib.operations.read` in a subprocess. Raise `CibError`, or `QueryTookTooMuch` if it exceeds a limit."""
-        hint = "say more directly what is meant: //primitive[@id='x'] takes a moment in a CIB of any size"
+        hint = "use a more specific XPath, such as //primitive[@id='x'], which is fast in a CIB of any size"
         output, code = await self._run(Query(query, user, document), f"the XPath {query.xpath}", (hint,))
         try:
             found = msgspec.msgpack.decode(output, type=QueryResult)
         except msgspec.DecodeError:
-            text = f"the process that answers {query.xpath} ended with exit code {code}"
+            text = f"the process evaluating {query.xpath} exited with status {code}"
             raise QueryTookTooMuch(text) from None
         if found.rc:
             error = CibError(found.text, found.details)
@@ -93,7 +93,7 @@ class QueryProcesses:
         answering = asyncio.create_task(process.communicate(question))
         try:
             if limit := await self._watch(process.pid, answering, self._memory_max + DOCUMENT_FACTOR * len(question)):
-                raise QueryTookTooMuch(f"{what} took more than {limit}, and was given up", hints)
+                raise QueryTookTooMuch(f"{what} took more than {limit} and was cancelled", hints)
             output, _ = await answering
         finally:
             with contextlib.suppress(ProcessLookupError):

@@ -86,23 +86,25 @@ class UserQuotas:
         limited = [other for other in self._seats if not other.trusted]
         own = [other for other in limited if other.who == seat.who]
         if not seat.trusted and len(own) >= self._of_one_max:
-            full, text = own, f"{len(own)} connections of this user are open, and one user may have no more"
+            full, text = own, f"this user has reached the limit of {len(own)} connections"
         elif not seat.trusted and len(limited) >= self._of_limited_max:
-            full, text = limited, f"{len(limited)} connections are open, and what is left is kept for root"
+            full, text = limited, f"{len(limited)} connections are open, and the rest are reserved for root"
         elif len(self._seats) >= self._max:
-            full, text = list(self._seats), f"{len(self._seats)} connections are open, and there can't be more"
+            full, text = list(self._seats), f"the controller has reached its limit of {len(self._seats)} connections"
         else:
             return None
         silent = _longest_silent(full, now)
         if silent is None:
-            raise NoRoom(f"{text}; end some and try again")
+            raise NoRoom(f"{text}; close some connections and try again")
         return silent
 
     def watch(self, seat: Seat) -> None:
         """Count a new subscription, or raise `NoRoom`."""
         count = sum(other.watches for other in self._of(seat))
         if count >= WATCHES_OF_ONE_MAX and not seat.trusted:
-            raise NoRoom(f"this user watches the cluster {count} times already; end some and try again")
+            raise NoRoom(
+                f"this user already has {count} status subscriptions; stop some monitoring tools and try again"
+            )
         seat.watches += 1
 
     def ask(self, seat: Seat) -> str:
@@ -111,7 +113,7 @@ class UserQuotas:
         if not seat.trusted and (own >= OPEN_OF_ONE_MAX or limited >= OPEN_OF_LIMITED_MAX):
             whose = "this user has" if own >= OPEN_OF_ONE_MAX else "all users together have"
             count = own if own >= OPEN_OF_ONE_MAX else limited
-            raise NoRoom(f"{whose} {count} requests without an answer; wait for them first")
+            raise NoRoom(f"{whose} {count} unanswered requests; wait for their replies")
         counted = _TRUSTED if seat.trusted else seat.who
         self._open[counted] += 1
         return counted

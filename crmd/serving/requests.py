@@ -156,7 +156,12 @@ class ToolRequests:
             case ReadMetadata():
                 self._read_metadata(number, request)
             case _:
-                self._close(number, Failed(request.id, exit_codes.PROTOCOL, "this request is answered elsewhere"))
+                self._close(
+                    number,
+                    Failed(
+                        request.id, exit_codes.PROTOCOL, "internal error: the request was routed to the wrong component"
+                    ),
+                )
 
     def _by_name(self, request: ClientRequest) -> ClientRequest:
         """Return the request with any node ID replaced by the node's name."""
@@ -192,16 +197,19 @@ class ToolRequests:
         if request.node in self._membership.names:
             self._outbox.say(request.node, Forward(number, request, user))
         else:
-            text = f"{request.node} is no member of the cluster now"
+            text = f"{request.node} is not currently a cluster member"
             self._close(number, Failed(request.id, exit_codes.NO_HOST, text))
 
     def _send_errand(self, number: int, request: Errand, asker: str) -> None:
         if request.node not in self._membership.names:
             self._close(
-                number, Failed(request.id, exit_codes.NO_HOST, f"{request.node} is no member of the cluster now")
+                number, Failed(request.id, exit_codes.NO_HOST, f"{request.node} is not currently a cluster member")
             )
         elif request.node != self._me and not self._all_know(ERRANDS):
-            text = "not all members have joined, or are of a version that can do it"
+            text = (
+                "running a task on another node requires all members to have joined and to run a version "
+                "that supports it"
+            )
             self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, text))
         else:
             self._outbox.say(request.node, Forward(number, request, "", asker))
@@ -235,7 +243,10 @@ class ToolRequests:
         if not self._all_know(FILES):
             self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, *NOT_ALL))
         elif not (self._membership.quorum.config_writes or request.force or request.trial):
-            text = "this partition has no quorum: the other nodes may go on with the files as they are"
+            text = (
+                "cannot change ha.cf or authkeys: this partition has no quorum, and the other nodes would "
+                "keep the old files"
+            )
             self._close(number, Failed(request.id, exit_codes.QUORUM, text))
         else:
             self._open[number].dc = self._dc
@@ -299,7 +310,7 @@ class ToolRequests:
         if len(parts) == 2:
             parts.insert(1, "")
         if len(parts) != 3 or not all((parts[0], parts[2])):
-            text = f"'{request.agent}' is no agent: expected class:type or class:provider:type"
+            text = f"invalid agent name '{request.agent}': expected class:type or class:provider:type"
             self._close(number, Failed(request.id, 70, text))
             return
         run = self._open_orders.next_request()
@@ -316,7 +327,7 @@ class ToolRequests:
         if answer.exit_code == 0 and answer.status is OperationStatus.DONE:
             self._close(number, Metadata(entry.request.id, answer.output.encode()))
             return
-        text = f"the agent has no meta-data (exit code {answer.exit_code})"
+        text = f"cannot read the agent's meta-data (exit code {answer.exit_code})"
         self._close(number, Failed(entry.request.id, exit_codes.NO_SUCH, text, (answer.errors,)))
 
     def executor_gone(self) -> None:
@@ -351,10 +362,13 @@ class ToolRequests:
         """Fail the fencing requests and node tasks that were sent to a controller that has exited."""
         for number, entry in list(self._open.items()):
             if isinstance(entry.request, Fence) and entry.dc == node:
-                text = "the controller that did it has ended; whether the node was fenced is in the fencing history"
+                text = (
+                    "the DC's controller exited during the fencing; run \"stonith_admin --history '*'\" to "
+                    "see whether it succeeded"
+                )
                 self._close(number, Failed(entry.request.id, exit_codes.NO_SUCH, text))
             elif isinstance(entry.request, Errand) and entry.request.node == node:
-                text = f"the controller of {node} ended before it answered"
+                text = f"the controller on {node} exited before it answered"
                 self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
 
     def no_dc(self) -> None:
@@ -374,7 +388,7 @@ class ToolRequests:
                     text = f"the membership changed before {node} answered; try again"
                     self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
                 case ChangeFiles():
-                    text = "the DC changed before all members had answered; enter it again, which does no harm"
+                    text = "the DC changed before all members had answered; it is safe to run the command again"
                     self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
                 case Fence() if entry.dc:
                     pass  # The previous DC completes the fencing and reports the result.
@@ -386,7 +400,9 @@ class ToolRequests:
         """Fail a `WaitIdle` request that has timed out."""
         entry = self._open.get(number)
         if entry is not None:
-            self._close(number, Failed(entry.request.id, exit_codes.TIMEOUT, "the cluster was not idle in time"))
+            self._close(
+                number, Failed(entry.request.id, exit_codes.TIMEOUT, "timed out waiting for the cluster to become idle")
+            )
 
     def _close(self, number: int, reply: ClientReply) -> None:
         entry = self._open.pop(number)
