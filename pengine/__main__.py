@@ -22,7 +22,7 @@ from pengine.worker import Worker
 def main() -> int:
     """Serve requests until standard input is closed, and return the exit status."""
     if sys.argv[1:] == ["--version"]:
-        sys.stdout.write(f"Pacekeeper {VERSION}\npolicy engine: plain Python\n")
+        sys.stdout.write(f"Pacekeeper {VERSION}\nscheduler: plain Python\n")
         return exit_codes.OK
     follow_rotation(lambda: reopen_output(worker=True))
     gc.freeze()
