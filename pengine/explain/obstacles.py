@@ -110,7 +110,7 @@ def _of_row(cluster: Cluster, resource: Resource, node: Node, row: Contribution)
         return [Reason(kind, constraint=row.constraint, node=name)]
     if row.source == "ticket":
         ticket = next((item.ticket for item in tickets_of(resource) if item.id == row.constraint), "")
-        return [Reason("ticket", ticket, row.constraint, node=name)]
+        return [Reason(ticket_reason_kind(cluster, ticket, "ticket"), ticket, row.constraint, node=name)]
     if row.source == "colocation":
         return [_with_primary(resource, node, row.constraint)]
     if row.source == "dependent":
@@ -133,6 +133,11 @@ def _of_row(cluster: Cluster, resource: Resource, node: Node, row: Contribution)
         said = exit_reason(cluster, row.constraint, node)
         return [Reason(row.source, resource.base_id, row.constraint, said, node.name)]
     return [Reason(row.source, row.constraint, row.constraint, node=name)]
+
+
+def ticket_reason_kind(cluster: Cluster, ticket: str, if_revoked: str) -> str:
+    """Return the kind of reason for an unusable ticket, which is either revoked or granted but in standby."""
+    return "ticket-standby" if cluster.tickets.get(ticket) == (True, True) else if_revoked
 
 
 def tickets_of(resource: Resource) -> list[TicketConstraint]:

@@ -16,6 +16,7 @@ from pengine.explain.obstacles import (
     lost_and_frozen,
     node_state,
     obstacles,
+    ticket_reason_kind,
     why_not_run,
     withheld_promotion,
 )
@@ -427,7 +428,8 @@ class _Explainer:
             return Reason("promoted", detail=score, subject=", ".join(others))
         withheld = withheld_promotion(self._cluster, resource)
         if withheld is not None:
-            return Reason("promotion-ticket", withheld.ticket, withheld.id)
+            kind = ticket_reason_kind(self._cluster, withheld.ticket, "promotion-ticket")
+            return Reason(kind, withheld.ticket, withheld.id)
         promoted = [item for item in top.children if item.placement.next_role == PROMOTED]
         if not self._cluster.quorate and self._cluster.quorum_policy in ("freeze", "demote"):
             return Reason("promotion-no-quorum")
@@ -441,7 +443,7 @@ class _Explainer:
         return Reason("promotion-none", detail=score)
 
 
-_EVERYWHERE = frozenset({"with-nowhere", "with-nowhere-role", "ticket", "multiple-active"})
+_EVERYWHERE = frozenset({"with-nowhere", "with-nowhere-role", "ticket", "ticket-standby", "multiple-active"})
 """Reasons that are the same on every node and are therefore reported only once."""
 _STATES = frozenset({"offline", "unclean", "standby", "standby-on-fail", "pending", "shutdown", "node-maintenance"})
 
