@@ -17,7 +17,7 @@ from ipc import exit_codes
 from ipc.accounts import groups_of
 from ipc.on_demand import on_demand
 from ipc.whole_files import read_whole
-from manage.ground.failure import BackendError as BackendError  # a part of this module for who loads it
+from manage.ground.failure import BackendError as BackendError  # re-exported for this module's importers
 from manage.ground.failure import Failure
 from manage.ground.packing import packed, unpacked
 from manage.ground.whole_files import rewrite

@@ -60,7 +60,7 @@ def constraints(root: Element, name: str = "") -> list[Element]:
 
 
 def tickets(root: Element) -> dict[str, TicketAttributes]:
-    """Return all tickets by id: those with a state, then those that only constraints name."""
+    """Return all tickets by ID, including tickets that appear only in constraints."""
     found: dict[str, TicketAttributes] = {}
     for state in states(root):
         attributes = {str(key): str(value) for key, value in state.attrib.items() if key != "id"}

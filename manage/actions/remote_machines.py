@@ -14,7 +14,7 @@ from manage.ground.whole_files import write_whole
 
 _ORGANISATION = "Pacekeeper remote nodes"
 _COMMON_NAME_BYTES_MAX = 64
-"""Source: RFC 5280, ub-common-name."""
+"""The maximum length of a certificate's common name. Source: RFC 5280, ub-common-name."""
 _END = b"-----END CERTIFICATE-----\n"
 
 

@@ -31,7 +31,7 @@ TWO_NODES = 2
 
 
 def check_fencing(document: Document) -> Iterable[Report]:
-    """Return warnings about devices, then about levels, then about nodes."""
+    """Yield warnings about the configured fence devices, fencing levels and nodes that cannot be fenced."""
     options = cluster_options(document)
     fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
     for device in fencing.devices:

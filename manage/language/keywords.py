@@ -49,7 +49,7 @@ OTHER_WORDS = {"resource": "primitive", "ms": "clone", "master": "clone", "collo
 """Keyword aliases, each with the keyword whose grammar it shares."""
 
 OBJECT_WORDS = (*KEYWORDS, *OTHER_WORDS, "xml")
-"""Everything that a configuration line can begin with."""
+"""All keywords and aliases that can start a configuration line."""
 
 
 def is_object_word(word: str) -> bool:

@@ -70,7 +70,7 @@ class AttributeSet(Struct, frozen=True):
 
 
 class Operation(Struct, frozen=True):
-    """An `op`: its XML attributes in order (without name and id), and its sets."""
+    """A resource operation, with its XML attributes (except name and id) in order, and its attribute sets."""
 
     name: str
     attributes: tuple[tuple[str, str], ...] = ()
@@ -79,7 +79,7 @@ class Operation(Struct, frozen=True):
 
 
 class Operations(Struct, frozen=True):
-    """The operations of a resource, with the id of their container where one is named."""
+    """The operations of a resource, with the optional ID of the `operations` element."""
 
     operations: tuple[Operation, ...] = ()
     id: str = ""
@@ -211,7 +211,7 @@ class Order(Constraint, frozen=True):
 
 
 class Ticket(Constraint, frozen=True):
-    """A ticket constraint on one member or on sets."""
+    """A ticket constraint on one resource or on resource sets."""
 
     ticket: str
     members: tuple[ConstraintMember, ...] = ()
@@ -231,7 +231,7 @@ class Properties(Struct, frozen=True):
 
     @property
     def id(self) -> str:
-        """The set's id; empty where the line did not name one."""
+        """The set's ID, or an empty string if the line specifies none."""
         return self.content.id
 
 
@@ -295,7 +295,7 @@ class User(Struct, frozen=True):
 
 
 class Tag(Struct, frozen=True):
-    """A name for several objects."""
+    """A tag: a named list of configuration objects."""
 
     id: str
     members: tuple[str, ...]
@@ -326,7 +326,7 @@ class Alert(Struct, frozen=True):
 
 
 class Node(Struct, frozen=True):
-    """A cluster node; `id` empty where the line did not name one."""
+    """A node definition. `id` is empty if the line specifies none."""
 
     id: str
     name: str
@@ -336,7 +336,7 @@ class Node(Struct, frozen=True):
 
 
 class RawXml(Struct, frozen=True):
-    """An object that the line gives as XML."""
+    """An object that is given as raw XML in an `xml` line."""
 
     text: str
     id: str = ""

@@ -10,7 +10,7 @@ from manage.actions.sbd import patience_of_disks
 
 ROOT = Path("/")
 _SETTING = re.compile(r"^\s*(\w+)\s*=?\s*(?:'([^']*)'|([^\s#]+))", re.MULTILINE)
-"""Source: PostgreSQL's manual, "Parameter Interaction via the Configuration File"."""
+"""Matches a postgresql.conf setting. Source: "Parameter Interaction via the Configuration File" in its manual."""
 _VERSION = re.compile(r"/postgresql/(\d[\d.]*)/")
 
 
