@@ -57,7 +57,7 @@ class FencingTest(Struct, frozen=True):
     @property
     def failed(self) -> int:
         """The number of failed device checks."""
-        return sum(not answer.ok for told in self.answers.values() for answer in told)
+        return sum(not answer.ok for results in self.answers.values() for answer in results)
 
     @property
     def bad_answers(self) -> list[str]:
@@ -67,13 +67,13 @@ class FencingTest(Struct, frozen=True):
     @property
     def consequences(self) -> list[str]:
         """Messages that describe the impact of the results on the cluster, most severe first."""
-        told = [
+        results = [
             f"no fence device can fence {node}: if the node fails, its resources will not fail over"
             for node in self.out_of_reach
         ]
-        told += [each.text for each in self.watchdogs.values() if each.ok is False]
-        told += [f"it is unknown whether {node} can be fenced: {self.watchdogs[node].text}" for node in self.unknown]
-        return told + [
+        results += [each.text for each in self.watchdogs.values() if each.ok is False]
+        results += [f"it is unknown whether {node} can be fenced: {self.watchdogs[node].text}" for node in self.unknown]
+        return results + [
             f"fence device {device} responds but cannot fence any node: add the nodes to its "
             "pcmk_host_list or pcmk_host_map"
             for device in self.of_no_use
@@ -87,7 +87,7 @@ class FencingTest(Struct, frozen=True):
 
 
 def ask_all_devices(
-    backend: Backend, tell: Callable[[str], None] = lambda member: None, *, last: bool = False
+    backend: Backend, on_progress: Callable[[str], None] = lambda member: None, *, last: bool = False
 ) -> FencingTest:
     """Test the fence devices from one member at a time, because most devices allow only one session.
 
@@ -111,7 +111,7 @@ def ask_all_devices(
     fenced = [each for each in client.fence_history() if each.state.succeeded] if last else []
     times: list[int] = []
     for member in client.state().members if used else ():
-        tell(member)
+        on_progress(member)
         try:
             checked = client.check_fencing(member, last=last)
         except ClientError as error:
@@ -119,8 +119,8 @@ def ask_all_devices(
         else:
             if checked.checked_at:
                 times.append(checked.checked_at)
-                told = (answer for answer in checked.answers if answer.device in used)
-                answers[member] = tuple(_put_right(answer, checked.checked_at, fenced) for answer in told)
+                results = (answer for answer in checked.answers if answer.device in used)
+                answers[member] = tuple(_put_right(answer, checked.checked_at, fenced) for answer in results)
     if not last:
         expire_report(client)
     names = fenceable_nodes(document)
@@ -156,7 +156,7 @@ def too_slow(found: FencingTest, document: Document) -> Iterator[str]:
     options = cluster_options(document)
     if options.values.get("fencing-action", "reboot").lower() != "reboot":
         return
-    states = [each for told in found.answers.values() for each in told if each.ok and each.target]
+    states = [each for results in found.answers.values() for each in results if each.ok and each.target]
     for device in devices_of(document, concurrent=True).devices:
         took_ms = max((each.took_ms for each in states if each.device == device.id), default=0)
         timeout_ms = device.timeout_ms("reboot", options.stonith_timeout_ms)

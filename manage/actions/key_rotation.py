@@ -19,7 +19,7 @@ from ipc import exit_codes
 AGAIN = "the nodes can still communicate. Fix the problem and run the command again"
 
 
-def rotate_key(client: Client, tell: Callable[[str], None]) -> tuple[str, ...]:
+def rotate_key(client: Client, on_progress: Callable[[str], None]) -> tuple[str, ...]:
     """Rotate the key on all members. Return the offline nodes, which have only the old key. Raises ClientError."""
     members = _keys(client.change_files(None, trial=True))
     number = free_number(members.values())
@@ -39,7 +39,7 @@ def rotate_key(client: Client, tell: Callable[[str], None]) -> tuple[str, ...]:
     off: tuple[str, ...] = ()
     for change, text in steps:
         off = _everywhere(client.change_files(change))
-        tell(text)
+        on_progress(text)
     return off
 
 

@@ -119,7 +119,7 @@ def _only(resource: str, nodes: list[str], wanted: str) -> str:
 def settle(
     backend: Backend,
     resource: str,
-    tell: Callable[[StillToDo | OperationFailed], None],
+    on_progress: Callable[[StillToDo | OperationFailed], None],
     *,
     node: str = "",
     left: str = "",
@@ -130,7 +130,7 @@ def settle(
     `node` is the destination and `left` is the node to leave. A ban that is still needed is replaced by a preference,
     so that a two-node cluster can still fail over. Raises ActionError and the errors of `edit`.
     """
-    wait_until_idle(backend, tell)
+    wait_until_idle(backend, on_progress)
     copy = read_copy(backend)
     name = find_resource(copy, resource).get("id", "")
     nodes = tuple(placed_on(copy.cib, name))

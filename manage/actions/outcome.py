@@ -75,8 +75,8 @@ def outcome(backend: Backend, before: Before, promised: Collection[str] = ()) ->
 
 def _in_words(failure: FailureView) -> str:
     task = "probe" if (failure.task, failure.interval_ms) == ("monitor", 0) else failure.task
-    said = failure_words(failure.reason, failure.rc, failure.status_code)
-    return f"{task} of {failure.resource} failed on {failure.node}: {said}"
+    reason = failure_words(failure.reason, failure.rc, failure.status_code)
+    return f"{task} of {failure.resource} failed on {failure.node}: {reason}"
 
 
 def _gist(service: Service) -> tuple[str, str]:

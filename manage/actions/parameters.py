@@ -138,7 +138,7 @@ def set_meta_of(
     conflicting child, and for each other set that overrides the new value.
     """
     element = find_resource(copy, name)
-    said: list[str] = []
+    notices: list[str] = []
     for child in descendants(element):
         if child is not element and child.tag in RESOURCES:
             own = get_parameter(child, "meta_attributes", attribute)
@@ -147,9 +147,9 @@ def set_meta_of(
             what = f"{attribute}={own} of '{child.get('id')}'"
             if may_remove(what):
                 delete_parameter(copy, child, "meta_attributes", attribute)
-                said.append(f"{what} was removed because it conflicts with the value for '{name}'")
+                notices.append(f"{what} was removed because it conflicts with the value for '{name}'")
             else:
-                said.append(f"{what} was kept and overrides the value for '{name}'")
+                notices.append(f"{what} was kept and overrides the value for '{name}'")
     written = set_parameter(copy, element, "meta_attributes", attribute, value, join=True)
     assert written.value == value
-    return said + going_before(element, "meta_attributes", attribute, value)
+    return notices + going_before(element, "meta_attributes", attribute, value)

@@ -46,7 +46,7 @@ Told = RestartStep | Adjusted | StillToDo | OperationFailed
 def restart(
     backend: Backend,
     names: list[str],
-    tell: Callable[[Told], None],
+    on_progress: Callable[[Told], None],
     *,
     force: bool = False,
     may_remove: Callable[[str], bool] = lambda what: True,
@@ -62,9 +62,9 @@ def restart(
     instances = [name for name in names if find_resource(copy, name).get("id") != name]
     places = {name: where_it_runs(copy, name)[0] for name in instances}
     if whole := [name for name in names if name not in places]:
-        _restart_whole(backend, whole, tell, force, may_remove, limit_ms)
+        _restart_whole(backend, whole, on_progress, force, may_remove, limit_ms)
     for name, node in places.items():
-        restart_on(backend, name, node, tell, force=force, limit_ms=limit_ms)
+        restart_on(backend, name, node, on_progress, force=force, limit_ms=limit_ms)
 
 
 def where_it_runs(copy: WorkingCopy, name: str, node: str = "") -> list[str]:
@@ -80,7 +80,7 @@ def restart_on(
     backend: Backend,
     name: str,
     node: str,
-    tell: Callable[[Told], None],
+    on_progress: Callable[[Told], None],
     *,
     force: bool = False,
     limit_ms: int = WAIT_LIMIT_MS,
@@ -100,7 +100,7 @@ def restart_on(
         )
         raise ActionError(exit_codes.UNSAFE, text)
     if active_nodes(copy.cib, name) == [node]:
-        _restart_whole(backend, [name], tell, force, lambda what: True, limit_ms)
+        _restart_whole(backend, [name], on_progress, force, lambda what: True, limit_ms)
         return
     nesting = Nesting.of(copy.root)
     whole = nesting.outermost(name)
@@ -118,15 +118,15 @@ def restart_on(
     for found in left_alone(backend, [whole], node):
         raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
     named = (f"{name} on {node}",)
-    tell(RestartStep("stopping", named))
+    on_progress(RestartStep("stopping", named))
     ban = edit(backend, lambda copy: ban_for_now(copy, whole, node), force)
     try:
-        wait_until_idle(backend, tell, limit_ms)
+        wait_until_idle(backend, on_progress, limit_ms)
         has_stopped = node not in active_nodes(read_copy(backend).cib, name)
     finally:
-        tell(RestartStep("starting", named))
+        on_progress(RestartStep("starting", named))
         edit(backend, lambda copy: lift(copy, ban), force)
-    wait_until_idle(backend, tell, limit_ms)
+    wait_until_idle(backend, on_progress, limit_ms)
     if not has_stopped:
         raise ActionError(
             1, f"'{name}' was not restarted because it did not stop on {node}. To see why, run 'crm explain {whole}'"
@@ -149,7 +149,7 @@ def _instances_on(backend: Backend, name: str, node: str) -> int:
 def _restart_whole(
     backend: Backend,
     names: list[str],
-    tell: Callable[[Told], None],
+    on_progress: Callable[[Told], None],
     force: bool,
     may_remove: Callable[[str], bool],
     limit_ms: int,
@@ -162,15 +162,15 @@ def _restart_whole(
     def stop(copy: WorkingCopy) -> list[str]:
         return [sentence for name in names for sentence in set_meta_of(copy, name, _ROLE, "Stopped", may_remove)]
 
-    tell(RestartStep("stopping", tuple(names)))
+    on_progress(RestartStep("stopping", tuple(names)))
     for sentence in edit(backend, stop, force):
-        tell(Adjusted(sentence))
+        on_progress(Adjusted(sentence))
     try:
-        wait_until_idle(backend, tell, limit_ms)
+        wait_until_idle(backend, on_progress, limit_ms)
     finally:
-        tell(RestartStep("starting", tuple(names)))
+        on_progress(RestartStep("starting", tuple(names)))
         edit(backend, lambda copy: _give_back(copy, before), force)
-    wait_until_idle(backend, tell, limit_ms)
+    wait_until_idle(backend, on_progress, limit_ms)
 
 
 def _give_back(copy: WorkingCopy, roles: dict[str, str | None]) -> None:

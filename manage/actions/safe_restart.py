@@ -40,7 +40,9 @@ def end_pause(copy: WorkingCopy, constraint: str) -> None:
         copy.document.remove(element)
 
 
-def restart_surely(backend: Backend, names: Sequence[str], tell: Callable[[StillToDo | OperationFailed], None]) -> None:
+def restart_surely(
+    backend: Backend, names: Sequence[str], on_progress: Callable[[StillToDo | OperationFailed], None]
+) -> None:
     """Restart resources without changing their target-role. Raises ActionError and the errors of `edit`.
 
     The ban that stops them expires even if this process dies. In a CIB file, the resources are only stopped.
@@ -52,10 +54,10 @@ def restart_surely(backend: Backend, names: Sequence[str], tell: Callable[[Still
     if not backend.live:
         return
     try:
-        wait_until_idle(backend, tell)
+        wait_until_idle(backend, on_progress)
     finally:
         edit(backend, lambda copy: _end_all(copy, constraints))
-    wait_until_idle(backend, tell)
+    wait_until_idle(backend, on_progress)
 
 
 def _end_all(copy: WorkingCopy, constraints: Sequence[str]) -> None:

@@ -65,13 +65,13 @@ class Secret(Struct, frozen=True):
         found = {}
         others = [node for node in nodes if not is_here(node)]
         for ran in run_on(others, ["sh", "-c", script, "sh", self.path], _TIMEOUT_S):
-            said = ran.out.split()[:1]
+            output = ran.out.split()[:1]
             if ran.code:
                 found[ran.node] = f"could not be checked: {why(ran)}"
-            elif said == [_ABSENT]:
+            elif output == [_ABSENT]:
                 found[ran.node] = "the value is missing"
             else:
-                found[ran.node] = "" if said == [ours] else "the value differs"
+                found[ran.node] = "" if output == [ours] else "the value differs"
         return found
 
 

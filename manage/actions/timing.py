@@ -38,13 +38,13 @@ class Proposal(Struct, frozen=True):
 def times_of(client: Client) -> tuple[dict[str, TimesNow], tuple[str, ...]]:
     """Return each member's timing data, and the offline nodes. Raises ClientError if a member is too old."""
     answer = client.change_files(None, trial=True)
-    told = {each.node: each.taken.now.times if each.taken.now is not None else None for each in answer.members}
-    if unable := [name for name, times in told.items() if times is None]:
+    reported = {each.node: each.taken.now.times if each.taken.now is not None else None for each in answer.members}
+    if unable := [name for name, times in reported.items() if times is None]:
         text = (
             f"the version on {', '.join(unable)} or on the DC does not support measuring or changing heartbeat timing"
         )
         raise ClientError(exit_codes.UNAVAILABLE, text, ("upgrade all nodes and restart them one at a time",))
-    return {name: times for name, times in told.items() if times is not None}, answer.off
+    return {name: times for name, times in reported.items() if times is not None}, answer.off
 
 
 def measure(client: Client, *, on: bool) -> None:

@@ -49,12 +49,12 @@ class OperationFailed(Struct, frozen=True):
 
 
 def wait_until_idle(
-    backend: Backend, tell: Callable[[StillToDo | OperationFailed], None], limit_ms: int = WAIT_LIMIT_MS
+    backend: Backend, on_progress: Callable[[StillToDo | OperationFailed], None], limit_ms: int = WAIT_LIMIT_MS
 ) -> None:
     """Return when the cluster is idle. Raises ActionError when that takes too long."""
     begun = time.monotonic()
     before: set[str] | None = None
-    told: tuple[str, ...] = ()
+    reported: tuple[str, ...] = ()
     slice_ms = SLICE_MS
     while True:
         left = limit_ms - int((time.monotonic() - begun) * 1000)
@@ -68,13 +68,13 @@ def wait_until_idle(
         if before is None:
             before = {failure_line(failure) for failure in _failures(backend)}
         doing = tuple(plans_of(backend.parsed()))
-        if doing and doing != told:
-            tell(StillToDo(time.monotonic() - begun, doing))
-            told = doing
+        if doing and doing != reported:
+            on_progress(StillToDo(time.monotonic() - begun, doing))
+            reported = doing
         slice_ms = max(SLICE_MS, int((time.monotonic() - looked) * 1000 * RESTS))
     for failure in _failures(backend) if before is not None else ():
         if before is not None and failure_line(failure) not in before:
-            tell(OperationFailed(failure))
+            on_progress(OperationFailed(failure))
 
 
 def plans_of(data: Document | bytes) -> list[str]:

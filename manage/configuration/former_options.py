@@ -29,22 +29,22 @@ def bring_up_to_date(document: Tree, changed: Element | None = None) -> list[str
     # The upgrade bypasses the journal, so run it on a copy.
     upgraded, configuration = shell_of(cib), clone(configuration_in(cib))
     upgraded.append(configuration)
-    said = _upgrade(upgraded)
+    notices = _upgrade(upgraded)
     upgraded.remove(configuration)
     document.replace(configuration_in(cib), configuration)
-    return said
+    return notices
 
 
 def _upgrade(cib: Element) -> list[str]:
     moved = [pair for holder in _option_sets(cib) for pair in children(holder) if pair.get("name") in TO_DEFAULTS]
-    said = [report.sentence() for report in upgrade_to_3(cib)]
+    notices = [report.sentence() for report in upgrade_to_3(cib)]
     for pair in moved:
         holder = parent_of(pair)
         section = None if holder is None else parent_of(holder)
         if holder is not None and section is not None and (where := tag_of(section)) in DEFAULT_SET_IDS:
             _name_as_usual(cib, holder, DEFAULT_SET_IDS[where])
-            said.append(f"{pair.get('name')}={pair.get('value')} was moved from the cluster properties to {where}")
-    return said
+            notices.append(f"{pair.get('name')}={pair.get('value')} was moved from the cluster properties to {where}")
+    return notices
 
 
 def _option_sets(cib: Element) -> list[Element]:

@@ -11,7 +11,7 @@ def unmask(element: Element, *known: Element) -> list[str]:
 
     `known` lists the documents to search for the previous values, in order.
     """
-    said = []
+    notices = []
     identifier = element.get("id", "")
     for pair in descendants(element):
         name, now = pair.get("name", ""), pair.get("value", "")
@@ -20,14 +20,14 @@ def unmask(element: Element, *known: Element) -> list[str]:
         before = next((value for root in known if (value := _value(root, identifier, pair)) not in (None, now)), None)
         # A saved interrupted edit masks only the password. The text around it may have changed.
         if before is None or (now != MASK and masked_text(before) != now):
-            said.append(
+            notices.append(
                 f"{name} of {identifier} is set to {MASK}, the placeholder that 'show' prints for secrets: "
                 "replace it with the real value"
             )
         else:
             pair.set("value", before)
-            said.append(f"{name} of {identifier} was masked in the input and keeps its previous value")
-    return said
+            notices.append(f"{name} of {identifier} was masked in the input and keeps its previous value")
+    return notices
 
 
 def _value(root: Element, identifier: str, pair: Element) -> str | None:

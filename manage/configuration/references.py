@@ -131,18 +131,18 @@ def rename_references(document: Tree, old: str, new: str) -> None:
 
 def drop_references(document: Tree, identifier: str) -> list[str]:
     """Remove a deleted object from constraints, tags and ACLs, and return a notice for each change."""
-    root, said = configuration_in(document.root), list[str]()
+    root, notices = configuration_in(document.root), list[str]()
     for element in [*constraints_of(root), *tags_of(root), *permissions_of(root)]:
         if parent_of(element) is None or not refers_to(element, identifier):
             continue
         name = f"{tag_of(element)} {element.get('id')}"
         if _drop_from(document, element, identifier):
             document.remove(element)
-            said.append(f"{name} removed: it referred to {identifier}")
-            said += drop_references(document, element.get("id", ""))
+            notices.append(f"{name} removed: it referred to {identifier}")
+            notices += drop_references(document, element.get("id", ""))
         else:
-            said.append(f"{name} adjusted: it no longer refers to {identifier}")
-    return said
+            notices.append(f"{name} adjusted: it no longer refers to {identifier}")
+    return notices
 
 
 def _drop_from(document: Tree, element: Element, identifier: str) -> bool:

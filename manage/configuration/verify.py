@@ -44,8 +44,8 @@ def verify(document: Document) -> list[Report]:
 
 def check_engine(document: Document) -> Iterator[Report]:
     """Warn about each resource that requires Corosync if the cluster uses the native stack."""
-    said = document.root.iterfind("configuration/crm_config//nvpair[@name='cluster-infrastructure']")
-    if any(pair.get("value") == NAME for pair in said):
+    stacks = document.root.iterfind("configuration/crm_config//nvpair[@name='cluster-infrastructure']")
+    if any(pair.get("value") == NAME for pair in stacks):
         for each in document.root.iter("primitive", "template"):
             if what := what_needs_corosync(each):
                 text = (

@@ -31,33 +31,33 @@ def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
         unknown = [] if thing.keyword == "property" else _unknown_names("meta attribute", thing)
         return unknown + _false_quotes(thing.keyword, ((pair.name, pair.value) for pair in thing.content.pairs))
     sets: list[AttributeSet] = []
-    told: list[str] = []
+    warnings: list[str] = []
     if isinstance(thing, Container):
         sets += thing.sets
     elif isinstance(thing, Primitive):
         for part in thing.parts:
             if isinstance(part, Operations):
-                told += _unknown_operations(thing.id, part)
-                told += [] if thing.template or is_typed else _unwatched(thing.id, part)
-                told += _false_quotes(thing.id, (given for each in part.operations for given in each.attributes))
+                warnings += _unknown_operations(thing.id, part)
+                warnings += [] if thing.template or is_typed else _unwatched(thing.id, part)
+                warnings += _false_quotes(thing.id, (given for each in part.operations for given in each.attributes))
                 sets += [content for operation in part.operations for content in operation.sets]
             else:
                 sets.append(part)
     for content in sets:
-        told += _false_quotes(thing.id, ((pair.name, pair.value) for pair in content.pairs))
+        warnings += _false_quotes(thing.id, ((pair.name, pair.value) for pair in content.pairs))
         if content.keyword == "meta":
-            told += _unknown_meta(thing.id, content)
+            warnings += _unknown_meta(thing.id, content)
         for pair in content.pairs:
             if _TO_FILL_IN.match(pair.value or ""):
-                told.append(
+                warnings.append(
                     f"{pair.name} of '{thing.id}' is the placeholder {pair.value}: replace it with the real value"
                 )
             close = get_close_matches(pair.name.lower(), _KEYWORDS, n=1, cutoff=0.75) if pair.value is None else []
             if close and not pair.reference:
-                told.append(
+                warnings.append(
                     f"'{pair.name}' in '{thing.id}' is parsed as a name without a value; did you mean '{close[0]}'?"
                 )
-    return told
+    return warnings
 
 
 def _false_quotes(identifier: str, values: Iterable[tuple[str, str | None]]) -> list[str]:
@@ -88,22 +88,22 @@ def _unwatched(identifier: str, operations: Operations) -> list[str]:
 
 def _unknown_meta(identifier: str, content: AttributeSet) -> list[str]:
     """Warn about meta attributes that resemble standard ones. Other names may be meant for an agent or tool."""
-    told = []
+    warnings = []
     for pair in content.pairs:
         close = get_close_matches(pair.name, known, n=1, cutoff=0.85) if pair.name not in known else []
         if close and pair.name.replace("_", "-") not in known:
-            told.append(f"the cluster does not know the meta attribute '{pair.name}' of '{identifier}'; "
+            warnings.append(f"the cluster does not know the meta attribute '{pair.name}' of '{identifier}'; "
                         f"did you mean '{close[0]}'?")  # fmt: skip
-    return told
+    return warnings
 
 
 def _unknown_names(kind: str, thing: Properties) -> list[str]:
     """Warn about defaults whose names resemble standard options. Other names may be meant for custom tools."""
     settings = {"rsc_defaults": RESOURCE_META, "op_defaults": OPERATION_ATTRIBUTES}.get(thing.keyword, ())
     known = [setting.name for setting in settings]
-    told = []
+    warnings = []
     for pair in thing.content.pairs:
         close = get_close_matches(pair.name, known, n=1, cutoff=0.85) if pair.name not in known else []
         if close and pair.name.replace("_", "-") not in known:
-            told.append(f"the cluster does not know the {kind} '{pair.name}'; did you mean '{close[0]}'?")
-    return told
+            warnings.append(f"the cluster does not know the {kind} '{pair.name}'; did you mean '{close[0]}'?")
+    return warnings

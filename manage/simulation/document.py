@@ -37,12 +37,12 @@ def read_document(name: str, data: bytes) -> tuple[Element, list[str]]:
         if len(errors) > _SHOWN_MAX:
             sentences.append(f"and {len(errors) - _SHOWN_MAX} more")
         raise Failure(exit_codes.CONFIG, f"{name} is not a valid configuration", tuple(sentences))
-    told = [_NO_VALIDATION] if root.get("validate-with") == "none" else []
+    warnings = [_NO_VALIDATION] if root.get("validate-with") == "none" else []
     try:
         root, changes = in_present_form(root)
     except CibError as error:
         raise Failure(error.rc, f"{name}: {error.text}", error.details) from None
-    told += [report.sentence() for report in changes]
+    warnings += [report.sentence() for report in changes]
     if root.find("status") is None:
         add_element(root, "status")
-    return root, told
+    return root, warnings

@@ -116,8 +116,8 @@ def because(part: PartView) -> str:
     if not part.causes:
         return "nothing prevents it"
     if part.causes[0].kind == "no-usable-node":
-        told = node_by_node(part.causes[1:], part.id)
-        return f"no node can run it: {told}" if told else "there is no node that could run it"
+        described = node_by_node(part.causes[1:], part.id)
+        return f"no node can run it: {described}" if described else "there is no node that could run it"
     lead, rest = part.causes[0], part.causes[1:]
     text = cause(lead, part.id)
     if lead.kind == "highest" and rest:
@@ -173,20 +173,22 @@ def _anywhere(reasons: list[Reason]) -> list[Reason]:
 def ways_out(part: PartView, *, on_one_node: bool = False) -> list[Remedy]:
     """Return the remedies that would let a resource run, on any node or on the node that was explained."""
     reasons = _reasons_on_node(part) if on_one_node else _anywhere(part.causes)
-    told = dict.fromkeys(remedy(reason, part.id) for reason in reasons)
-    return [found for found in told if found is not None]
+    described = dict.fromkeys(remedy(reason, part.id) for reason in reasons)
+    return [found for found in described if found is not None]
 
 
 def _remedies(reasons: list[Reason], identifier: str, indent: str) -> list[str]:
-    told = dict.fromkeys(remedy(reason, identifier) for reason in reasons)
-    return [f"{indent}To change it: {found}" for found in told if found is not None]
+    described = dict.fromkeys(remedy(reason, identifier) for reason in reasons)
+    return [f"{indent}To change it: {found}" for found in described if found is not None]
 
 
 def _once(reasons: list[Reason]) -> list[Reason]:
     """Drop failure reasons that duplicate a more detailed one. A failed operation can have two history entries."""
-    said = {(each.kind, each.subject) for each in reasons if each.detail}
+    detailed = {(each.kind, each.subject) for each in reasons if each.detail}
     return [
-        each for each in reasons if each.detail or each.kind not in _OF_RECORDS or (each.kind, each.subject) not in said
+        each
+        for each in reasons
+        if each.detail or each.kind not in _OF_RECORDS or (each.kind, each.subject) not in detailed
     ]
 
 

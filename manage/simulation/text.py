@@ -83,16 +83,16 @@ class TextWriter:
             self._begin(" and ".join(titles) + (" Information:" if utilization else ":"))
         bullet = "" if self._quiet else _BULLET
         position = 0
-        for before, told in [*cluster.printed_texts, (len(cluster.score_rows), None)]:
+        for before, entry in [*cluster.printed_texts, (len(cluster.score_rows), None)]:
             if scores:
                 lines = lines_of(cluster.score_rows[position:before], cluster.nodes)
                 self._lines += [bullet + score_text(*line) for line in lines]
             position = before
-            if isinstance(told, Notice):
+            if isinstance(entry, Notice):
                 if not self._quiet:
-                    self._lines.append(told.text)
-            elif told is not None and utilization:
-                self._lines.append(bullet + _amounts_text(told))
+                    self._lines.append(entry.text)
+            elif entry is not None and utilization:
+                self._lines.append(bullet + _amounts_text(entry))
 
     def summary(self, summary: TransitionSummary) -> None:
         """Add the transition summary."""
@@ -180,11 +180,11 @@ def _modification(item: Modification) -> str:
     return texts.get(item.action, f"Failing node {item.node}")
 
 
-def _amounts_text(told: FreeCapacity | Use) -> str:
-    amounts = "".join(f" {name}={value}" for name, value in sorted(told.amounts.items()))
-    if isinstance(told, FreeCapacity):
-        return f"{told.comment}: {told.node} capacity:{amounts}"
-    return f"pcmk__assign_resource: {told.resource} utilization on {told.node}:{amounts}"
+def _amounts_text(entry: FreeCapacity | Use) -> str:
+    amounts = "".join(f" {name}={value}" for name, value in sorted(entry.amounts.items()))
+    if isinstance(entry, FreeCapacity):
+        return f"{entry.comment}: {entry.node} capacity:{amounts}"
+    return f"pcmk__assign_resource: {entry.resource} utilization on {entry.node}:{amounts}"
 
 
 def _banner(status: ClusterStatus) -> list[str]:

@@ -58,13 +58,13 @@ class XmlWriter:
         parts = [name for name, shown in (("allocations", scores), ("utilizations", utilization)) if shown]
         tag = self._root.add("_".join(parts))
         position = 0
-        for before, told in [*cluster.printed_texts, (len(cluster.score_rows), None)]:
+        for before, entry in [*cluster.printed_texts, (len(cluster.score_rows), None)]:
             if scores:
                 for line in lines_of(cluster.score_rows[position:before], cluster.nodes):
                     _score(tag, *line)
             position = before
-            if utilization and isinstance(told, FreeCapacity | Use):
-                _amounts(tag, told)
+            if utilization and isinstance(entry, FreeCapacity | Use):
+                _amounts(tag, entry)
 
     def summary(self, summary: TransitionSummary) -> None:
         """Add the transition summary."""
@@ -109,12 +109,12 @@ def _score(tag: XmlTag, function: str, resource: str, node: str | None, score: i
         tag.add("node_weight", function=function, node=node, score=format_score(score), id=resource)
 
 
-def _amounts(tag: XmlTag, told: FreeCapacity | Use) -> None:
-    if isinstance(told, FreeCapacity):
-        below = tag.add("capacity", node=told.node, comment=told.comment)
+def _amounts(tag: XmlTag, entry: FreeCapacity | Use) -> None:
+    if isinstance(entry, FreeCapacity):
+        below = tag.add("capacity", node=entry.node, comment=entry.comment)
     else:
-        below = tag.add("utilization", resource=told.resource, node=told.node, function="pcmk__assign_resource")
-    for name, value in sorted(told.amounts.items()):
+        below = tag.add("utilization", resource=entry.resource, node=entry.node, function="pcmk__assign_resource")
+    for name, value in sorted(entry.amounts.items()):
         # Prefix an underscore if the name does not start with a letter, to make it a valid XML name.
         below.add(name if name[:1].isalpha() else f"_{name}", str(value))
 

@@ -16,15 +16,15 @@ _VERSION = re.compile(r"/postgresql/(\d[\d.]*)/")
 
 def with_found(wizard: str, given: Mapping[str, str]) -> dict[str, str]:
     """Return the given values, plus any missing values that can be detected on this machine."""
-    told = {name: text for name, text in given.items() if text}
+    supplied = {name: text for name, text in given.items() if text}
     found: dict[str, str] = {}
-    if wizard == "sbd" and "power_timeout" not in told:
-        found = {"power_timeout": str(patience_of_disks(told.get("devices", "").split(",")))}
-    elif wizard == "postgresql" and told.get("pgdata", "").startswith("/"):
-        found = _of_postgresql(told)
+    if wizard == "sbd" and "power_timeout" not in supplied:
+        found = {"power_timeout": str(patience_of_disks(supplied.get("devices", "").split(",")))}
+    elif wizard == "postgresql" and supplied.get("pgdata", "").startswith("/"):
+        found = _of_postgresql(supplied)
     elif wizard in ("aws-ip", "gcp-ip"):
         found = {"interface": _default_interface()}
-    return {**given, **{name: text for name, text in found.items() if text and name not in told}}
+    return {**given, **{name: text for name, text in found.items() if text and name not in supplied}}
 
 
 def _default_interface() -> str:
@@ -33,12 +33,12 @@ def _default_interface() -> str:
     return min(((int(row[6]), row[0]) for row in rows if row[7] == "00000000" and row[0] != "*"), default=(0, ""))[1]
 
 
-def _of_postgresql(told: Mapping[str, str]) -> dict[str, str]:
+def _of_postgresql(supplied: Mapping[str, str]) -> dict[str, str]:
     """Detect PostgreSQL's paths and port. Debian's locations differ from the agent's defaults."""
-    data = Path(told["pgdata"])
-    config = told.get("config") or _debian_config(data)
+    data = Path(supplied["pgdata"])
+    config = supplied.get("config") or _debian_config(data)
     settings = _settings(config or str(data / "postgresql.conf"))
-    pgctl = told.get("pgctl") or _debian_pgctl(data, config)
+    pgctl = supplied.get("pgctl") or _debian_pgctl(data, config)
     is_debian = pgctl.startswith("/usr/lib/postgresql/") or config.startswith("/etc/postgresql/")
     sockets = settings.get("unix_socket_directories", "").split(",")[0].strip(' "')
     name = "-".join(Path(config).parts[3:5]) if config.startswith("/etc/postgresql/") else data.name

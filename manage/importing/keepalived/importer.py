@@ -42,8 +42,8 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
         _add(service, placement, servers, objects)
     servers.everywhere()
     if not objects.lines:
-        told = [(each.place, each.text) for each in objects.remarks if each.place and each.verdict is Verdict.TO_DO]
-        raise NotImported((Place(sources[0].name), "the file has neither a vrrp_instance nor a virtual_server"), *told)
+        hints = [(each.place, each.text) for each in objects.remarks if each.place and each.verdict is Verdict.TO_DO]
+        raise NotImported((Place(sources[0].name), "the file has neither a vrrp_instance nor a virtual_server"), *hints)
     for node in machines:
         text = (
             "keepalived is still running and would compete for the virtual IPs: run 'systemctl disable "

@@ -206,11 +206,11 @@ class Settings:
         except ValueError:
             raise statement.wrong("a closing quote") from None
         if _SHELL.search(re.sub(r"""'[^']*'|"[^"]*\"""", "", text)):
-            said = (
+            note = (
                 "this command runs in a shell, as in keepalived 1; keepalived 2 passed | < > $ to the "
                 "program as literal arguments"
             )
-            self._say(Verdict.DIFFERS, statement.place, said)
+            self._say(Verdict.DIFFERS, statement.place, note)
             more = ' "$@"' if statement.keyword == "notify" else ""
             words = ["/bin/bash" if _BASH.search(text) else "/bin/sh", "-c", text + more, *["sh"] * bool(more)]
         if not words:
@@ -223,21 +223,21 @@ class Settings:
         if (kind, name) in self._checks:
             self._say(Verdict.SAME, block.place, f"the {kind} {name} is defined twice: the first definition is used")
             return
-        said = self._heeded(block.inner, _OF_A_CHECK[kind], once=() if kind == "script" else ("weight",))
-        if kind not in said:
+        entries = self._heeded(block.inner, _OF_A_CHECK[kind], once=() if kind == "script" else ("weight",))
+        if kind not in entries:
             raise block.wrong(f"a line '{kind} …' in its block")
-        interval_s = (said["interval"].seconds() or 1) if "interval" in said else 1
+        interval_s = (entries["interval"].seconds() or 1) if "interval" in entries else 1
         if kind == "script":
-            parameters = self._script_parameters(said, interval_s)
+            parameters = self._script_parameters(entries, interval_s)
         elif kind == "process":
-            parameters = _process_parameters(said)
+            parameters = _process_parameters(entries)
         else:
-            parameters = self._file_parameters(said)
+            parameters = self._file_parameters(entries)
         usual = Tracked(
             block.place, Check(block.place, kind, name, parameters, interval_s), None if kind == "file" else 0
         )
-        found: Tracked | None = _weighted(said["weight"], 0, usual) if "weight" in said else usual
-        if kind != "file" and only_looks_for_keepalived(said[kind].place, parameters[kind]):
+        found: Tracked | None = _weighted(entries["weight"], 0, usual) if "weight" in entries else usual
+        if kind != "file" and only_looks_for_keepalived(entries[kind].place, parameters[kind]):
             self._say(
                 Verdict.NO_COUNTERPART, block.place, f"{name} checks for keepalived itself, which will no longer run"
             )
@@ -245,20 +245,20 @@ class Settings:
         self._checks[kind, name], self._untracked[kind, name] = found, block.place
         self._numbers[kind, name] = len(self._numbers)
 
-    def _script_parameters(self, said: dict[str, Statement], interval_s: float) -> dict[str, str]:
-        script = said["script"]
+    def _script_parameters(self, entries: dict[str, Statement], interval_s: float) -> dict[str, str]:
+        script = entries["script"]
         if len(script.written) > 2:
             self._say(Verdict.SAME, script.place, "arguments after an unquoted script path are ignored")
-        command = self._command(script, said["user"].words[1:] if "user" in said else [])
-        timeout_s = (said["timeout"].seconds() if "timeout" in said else 0) or interval_s
+        command = self._command(script, entries["user"].words[1:] if "user" in entries else [])
+        timeout_s = (entries["timeout"].seconds() if "timeout" in entries else 0) or interval_s
         parameters = {"script": shlex.join(command.words), "timeout": str(math.ceil(timeout_s))}
         parameters |= dict(zip(("user", "group"), command.account, strict=False))
-        parameters |= {word: str(said[word].number(1, 10**6)) for word in ("rise", "fall") if word in said}
-        return parameters | ({"init_fail": "true"} if "init_fail" in said else {})
+        parameters |= {word: str(entries[word].number(1, 10**6)) for word in ("rise", "fall") if word in entries}
+        return parameters | ({"init_fail": "true"} if "init_fail" in entries else {})
 
-    def _file_parameters(self, said: dict[str, Statement]) -> dict[str, str]:
-        parameters = {"file": said["file"].value("a path")}
-        if (first := said.get("init_file")) is not None:
+    def _file_parameters(self, entries: dict[str, Statement]) -> dict[str, str]:
+        parameters = {"file": entries["file"].value("a path")}
+        if (first := entries.get("init_file")) is not None:
             self._say(
                 Verdict.DIFFERS,
                 first.place,
@@ -319,8 +319,8 @@ class Settings:
                 self._say(Verdict.SAME, each.place, text)
         instance.tracked = kept
 
-    def _notify(self, said: dict[str, Statement]) -> dict[str, Command]:
-        wish = said.get("smtp_alert") or self._global.get("smtp_alert_vrrp") or self._global.get("smtp_alert")
+    def _notify(self, entries: dict[str, Statement]) -> dict[str, Command]:
+        wish = entries.get("smtp_alert") or self._global.get("smtp_alert_vrrp") or self._global.get("smtp_alert")
         if wish is not None and wish.flag():
             listed = self._global.get("notification_email")
             to = " ".join(f"to {word}" for each in (listed.inner if listed else []) for word in each.words)
@@ -329,7 +329,7 @@ class Settings:
             )
             text = f"no email is sent until you configure an alert: run '{line}'"
             self._say(Verdict.TO_DO, wish.place, text)
-        return {word: self._command(said[word], said[word].words[2:]) for word in _NOTIFY if word in said}
+        return {word: self._command(entries[word], entries[word].words[2:]) for word in _NOTIFY if word in entries}
 
     # --- instances
 
@@ -337,24 +337,24 @@ class Settings:
         name = block.value("a name before the {")
         if name in self.instances:
             raise NotImported((block.place, f"vrrp_instance {name} is already defined in {self.instances[name].place}"))
-        said = self._heeded(block.inner, _OF_AN_INSTANCE)
-        if "virtual_router_id" not in said:
+        entries = self._heeded(block.inner, _OF_AN_INSTANCE)
+        if "virtual_router_id" not in entries:
             raise block.wrong("a line 'virtual_router_id NUMBER' in its block")
-        instance = Instance(block.place, name, router_id=said["virtual_router_id"].number(1, 255))
-        instance.places = {word: each.place for word, each in said.items()}
-        if "interface" in said:
-            instance.interface = network.interface(said["interface"], said["interface"].value())
-        self._read_election(instance, said)
+        instance = Instance(block.place, name, router_id=entries["virtual_router_id"].number(1, 255))
+        instance.places = {word: each.place for word, each in entries.items()}
+        if "interface" in entries:
+            instance.interface = network.interface(entries["interface"], entries["interface"].value())
+        self._read_election(instance, entries)
         strict = next((each for each in block.inner if each.keyword == "strict_mode"), self._global.get("vrrp_strict"))
         if instance.preempt_delay_s and strict is not None and strict.flag():
-            self._say(Verdict.SAME, said["preempt_delay"].place, "keepalived ignores preempt_delay in strict mode")
+            self._say(Verdict.SAME, entries["preempt_delay"].place, "keepalived ignores preempt_delay in strict mode")
             instance.preempt_delay_s = 0
         instance.peers = _peers(block)
-        self._read_network(instance, block.inner, said)
+        self._read_network(instance, block.inner, entries)
         for each in self._tracked(block):
             if (each.check.kind, each.check.name) != ("interface", instance.interface):
                 instance.tracked.append(each)
-            elif each.weight or "dont_track_primary" in said:
+            elif each.weight or "dont_track_primary" in entries:
                 self._say(Verdict.SAME, each.place, "keepalived ignores track_interface of an instance's own interface")
         if instance.priority == OWNER:
             self._without_weights(instance, f"with priority {OWNER}", is_owner=True)
@@ -366,33 +366,33 @@ class Settings:
         routes = (line.words for each in block.inner if each.keyword == "virtual_routes" for line in each.inner)
         links += [words[words.index("dev") + 1] for words in routes if "dev" in words[:-1] and "no_track" not in words]
         links = [name for name in links if name != instance.interface]
-        links += [instance.interface] if instance.interface and "dont_track_primary" not in said else []
+        links += [instance.interface] if instance.interface and "dont_track_primary" not in entries else []
         instance.tracked += [link_of(instance.places.get("interface", block.place), name) for name in links]
-        instance.notify = self._notify(said)
+        instance.notify = self._notify(entries)
         self.instances[name] = instance
 
-    def _read_election(self, instance: Instance, said: dict[str, Statement]) -> None:
-        if "state" in said:
-            if said["state"].words[1:] not in (["MASTER"], ["BACKUP"]):
-                if not re.fullmatch(r"(?i)master|backup|slave|equal", " ".join(said["state"].words[1:])):
-                    raise said["state"].wrong("MASTER or BACKUP")
+    def _read_election(self, instance: Instance, entries: dict[str, Statement]) -> None:
+        if "state" in entries:
+            if entries["state"].words[1:] not in (["MASTER"], ["BACKUP"]):
+                if not re.fullmatch(r"(?i)master|backup|slave|equal", " ".join(entries["state"].words[1:])):
+                    raise entries["state"].wrong("MASTER or BACKUP")
                 self._say(
-                    Verdict.SAME, said["state"].place, "any state other than upper-case MASTER is treated as BACKUP"
+                    Verdict.SAME, entries["state"].place, "any state other than upper-case MASTER is treated as BACKUP"
                 )
-            instance.is_master = said["state"].value() == "MASTER"
+            instance.is_master = entries["state"].value() == "MASTER"
         instance.priority = (
-            said["priority"].number(1, OWNER) if "priority" in said else OWNER if instance.is_master else 100
+            entries["priority"].number(1, OWNER) if "priority" in entries else OWNER if instance.is_master else 100
         )
         for word in ("nopreempt", "preempt_delay"):
-            if word in said and (instance.is_master or instance.priority == OWNER):
+            if word in entries and (instance.is_master or instance.priority == OWNER):
                 text = f"keepalived ignores {word} with state MASTER or priority {OWNER}"
-                self._say(Verdict.SAME, said[word].place, text)
-            elif word in said and word == "nopreempt":
+                self._say(Verdict.SAME, entries[word].place, text)
+            elif word in entries and word == "nopreempt":
                 instance.preempts = False
-            elif word in said:
-                instance.preempt_delay_s = said[word].seconds()
+            elif word in entries:
+                instance.preempt_delay_s = entries[word].seconds()
 
-    def _read_network(self, instance: Instance, block: list[Statement], said: dict[str, Statement]) -> None:
+    def _read_network(self, instance: Instance, block: list[Statement], entries: dict[str, Statement]) -> None:
         def lines(*words: str) -> list[Statement]:
             return [line for each in block if each.keyword in words for line in each.inner]
 
@@ -420,15 +420,15 @@ class Settings:
         for line in lines("virtual_rules"):
             rule, preference = network.rule(line), self._preferences.get(id(line))
             instance.rules.append(rule if preference is None else f"{rule} preference {preference}")
-        if repeat := said.get("garp_master_repeat") or self._global.get("vrrp_garp_master_repeat"):
+        if repeat := entries.get("garp_master_repeat") or self._global.get("vrrp_garp_master_repeat"):
             instance.announcements["arp_count"] = str(repeat.number(0, 1000) or 1)
-        refresh = said.get("garp_master_refresh") or self._global.get("vrrp_garp_master_refresh")
+        refresh = entries.get("garp_master_refresh") or self._global.get("vrrp_garp_master_refresh")
         if refresh is not None and refresh.written[1:] and refresh.seconds():
             instance.announcements["arp_count_refresh"] = "1"
             self._say(Verdict.DIFFERS, refresh.place, "gratuitous ARP is repeated at each monitor of a virtual IP")
-        if "use_vmac" in said:
-            instance.vmac = self._vmac(instance, said["use_vmac"])
-        if "use_vmac_addr" in said:
+        if "use_vmac" in entries:
+            instance.vmac = self._vmac(instance, entries["use_vmac"])
+        if "use_vmac_addr" in entries:
             for address in instance.addresses:
                 address.options["use_vmac"] = ""
 
@@ -451,12 +451,12 @@ class Settings:
     def _define_group(self, block: Statement) -> None:
         name = block.value("a name before the {")
         bare = [each for each in block.inner if each.keyword in self.instances]  # early keepalived syntax
-        said = self._heeded([each for each in block.inner if each.keyword not in self.instances], _OF_A_GROUP)
+        entries = self._heeded([each for each in block.inner if each.keyword not in self.instances], _OF_A_GROUP)
         for line in bare:
             text = f"{name} is imported as a sync group; keepalived 2.2 ignored members outside 'group {{ }}'"
             self._say(Verdict.DIFFERS, line.place, text)
         members = []
-        for line in (*bare, *(said["group"].inner if "group" in said else ())):
+        for line in (*bare, *(entries["group"].inner if "group" in entries else ())):
             for member in line.words:
                 if member not in self.instances:
                     self._say(Verdict.NO_COUNTERPART, line.place, f"the instance {member} is not defined")
@@ -467,7 +467,7 @@ class Settings:
         tracked = list(self._tracked(block))
         of_all = {(each.check.kind, each.check.name) for each in tracked}
         for member in members:
-            if "group" in said and not said.keys() & {"sync_group_tracking_weight", "global_tracking"}:
+            if "group" in entries and not entries.keys() & {"sync_group_tracking_weight", "global_tracking"}:
                 self._without_weights(self.instances[member], "in an instance of a sync group", is_owner=False)
             # The group's weight replaces an instance's weight, but the instance's mandatory checks remain.
             own = self.instances[member].tracked
@@ -475,7 +475,7 @@ class Settings:
             self.instances[member].tracked = kept + tracked
             if self.instances[member].priority == OWNER:
                 self._without_weights(self.instances[member], f"with priority {OWNER}", is_owner=True)
-        self.groups.append(SyncGroup(name, members, self._notify(said)))
+        self.groups.append(SyncGroup(name, members, self._notify(entries)))
 
 
 def _preferences(statements: list[Statement]) -> dict[int, int]:
@@ -515,17 +515,17 @@ def _weighted(statement: Statement, at: int, usual: Tracked) -> Tracked:
     return Tracked(statement.place, usual.check, statement.number(-254, 254, at + 1), reverse)
 
 
-def _process_parameters(said: dict[str, Statement]) -> dict[str, str]:
-    said["process"].value("the name of a process")
-    parameters = {"process": shlex.join(said["process"].words[1:])}
-    parameters |= {word: str(said[word].number(0, 65535)) for word in ("quorum", "quorum_max") if word in said}
+def _process_parameters(entries: dict[str, Statement]) -> dict[str, str]:
+    entries["process"].value("the name of a process")
+    parameters = {"process": shlex.join(entries["process"].words[1:])}
+    parameters |= {word: str(entries[word].number(0, 65535)) for word in ("quorum", "quorum_max") if word in entries}
     if parameters.get("quorum_max") == "0":
         parameters["quorum"] = "0"
-    if "param_match" in said:
-        parameters["param_match"] = "".join(said["param_match"].words[1:2]) or "exact"
+    if "param_match" in entries:
+        parameters["param_match"] = "".join(entries["param_match"].words[1:2]) or "exact"
         if parameters["param_match"] not in ("exact", "initial", "partial"):
-            raise said["param_match"].wrong("initial or partial")
+            raise entries["param_match"].wrong("initial or partial")
     for name, word in (("rise", "fork_delay"), ("fall", "terminate_delay")):
-        if delay := said.get(word) or said.get("delay"):
+        if delay := entries.get(word) or entries.get("delay"):
             parameters[name] = str(1 + math.ceil(delay.seconds()))
-    return parameters | ({"full_command": "true"} if "full_command" in said else {})
+    return parameters | ({"full_command": "true"} if "full_command" in entries else {})
