@@ -48,11 +48,6 @@ def planned_steps(summary: TransitionSummary) -> list[PlannedStep]:
     ]
 
 
-def plans(summary: TransitionSummary) -> list[str]:
-    """Return the text of each step of a transition."""
-    return [step.text for step in planned_steps(summary)]
-
-
 def plan(change: ResourceChange) -> str:
     """Describe a resource change, such as `move db from n1 to n2`."""
     verb, name, origin, destination = change.change.lower(), change.resource, change.origin, change.destination
