@@ -23,10 +23,10 @@ _HISTORY = re.compile(r"/lrm_resource\[@id='([^']*)'\]")
 
 
 class RemoteNews(NamedTuple):
-    """A remote node's arrival, loss or clean departure ("left"). `why` is the reason for a loss."""
+    """A remote node's arrival, loss, fencing or clean departure ("left"). `why` is for display only."""
 
     node: str
-    what: Literal["came", "lost", "left"]
+    what: Literal["came", "lost", "fenced", "left"]
     why: str = ""
 
 
@@ -79,7 +79,7 @@ class RemoteWatch:
         name, before = state.name, self._there.pop(state.name, None)
         if not state.in_ccm:
             if before is not None:
-                yield RemoteNews(name, "lost", FENCED) if is_fenced else RemoteNews(name, "left")
+                yield RemoteNews(name, "fenced", FENCED) if is_fenced else RemoteNews(name, "left")
             return
         self._there[name] = state.life
         if before not in (None, state.life):

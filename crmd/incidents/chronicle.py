@@ -11,7 +11,6 @@ from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
-from crmd.alerts.remote_watch import FENCED
 from crmd.incidents.facts import (
     Came,
     Drilled,
@@ -208,7 +207,7 @@ class Chronicle:
     def _is_aftermath(self, fact: NodeLost) -> bool:
         """Return whether a guest is recorded as down after a fault that this node did not observe."""
         is_observed = fact.node in self._incidents.of_node or any(fact.node in each for each in self._places.values())
-        return fact.is_guest and fact.why == FENCED and not is_observed
+        return fact.is_guest and fact.was_fenced and not is_observed
 
     def _fenced(self, fact: Fenced) -> None:
         incident, node = self._losses.fenced(fact), fact.event.node

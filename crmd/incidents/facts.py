@@ -11,7 +11,7 @@ from cib.document import Document
 from cib.typed.status_view import node_states, remote_states
 from cib.values.attribute_names import base_name
 from crmd import drill_mark
-from crmd.alerts.remote_watch import FENCED, RemoteNews, RemoteWatch
+from crmd.alerts.remote_watch import RemoteNews, RemoteWatch
 from crmd.events import CibPatched, CibReplaced, Effect, Event, FencingRecorded, FromHeartbeat, Paused
 from crmd.incidents.records import SILENT
 from crmd.remote_messages import silence_ms
@@ -62,6 +62,8 @@ class NodeLost(Struct, frozen=True):
     inside: tuple[str, ...] = ()
     """The bundle nodes whose containers ran on the lost node."""
     is_guest: bool = False
+    was_fenced: bool = False
+    """Whether the loss was detected because the CIB records the guest node as fenced."""
 
     @property
     def event(self) -> Occurrence:
@@ -165,7 +167,7 @@ class FactCollector:
             self._pause = at - event.duration_ms, at
         elif isinstance(event, FromHeartbeat) and isinstance(event.message, ViewLost) and self._members:
             began, ended = self._pause
-            why = event.message.reason.replace("this node", "it")  # it is read on other nodes
+            why = event.message.reason.replace("this node", "the node")  # The text is also shown on other nodes.
             yield OutOfView(at, began if at - ended <= self._deadtime_ms else at, why)
         elif isinstance(event, FromHeartbeat) and isinstance(event.message, SettingsChanged):
             self._deadtime_ms = event.message.settings.deadtime_ms
@@ -188,12 +190,12 @@ class FactCollector:
             return  # The failure of its container or host is recorded instead.
         if news.what == "came":
             yield Came(at, node)
-        if news.why == FENCED and node in fenceable_nodes(document):
+        if news.what == "fenced" and node in fenceable_nodes(document):
             return  # The fencing record reports this loss.
-        if news.what == "lost":
+        if news.what in ("lost", "fenced"):
             # One timeout passed before the link was lost, and another during reconnection.
             heard_at, is_guest = at - 2 * silence_ms(self._deadtime_ms), node not in fenceable_nodes(document)
-            yield NodeLost(at, node, heard_at, news.why, _inside(document, node), is_guest)
+            yield NodeLost(at, node, heard_at, news.why, _inside(document, node), is_guest, news.what == "fenced")
 
     def _of_view(self, message: ViewInstalled, document: Document, at: int, now: int) -> Iterator[Fact]:
         before, self._members = self._members, frozenset(message.view.names)
