@@ -22,7 +22,6 @@ from heartbeat.messages import ControllerToHeartbeat, HeartbeatToController
 from ipc.note import Note
 from ipc.notice import Notices
 from ipc.timers import CancelTimer, SetTimer, TimerFired
-from ipc.units import Milliseconds
 from lrmd.messages import ControllerToExecutor, ExecutorToController
 from pengine.graph import Busy, Graph
 from stonith.messages import FenceRecord
@@ -296,8 +295,3 @@ class ControllerSettings(msgspec.Struct, frozen=True):
     """How long a stopping node waits for a DC before it stops its resources itself."""
     last_transition: int = 0
     """The number of the last saved scheduler input. Numbering continues from it, so that logs and files agree."""
-
-
-def seconds(at: Milliseconds, offset_ms: int) -> int:
-    """Convert a monotonic time to Unix time in seconds, using the offset from `WallClock`."""
-    return (at + offset_ms) // 1000
