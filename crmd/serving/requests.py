@@ -140,7 +140,8 @@ class ToolRequests:
             case CleanupResource() | Fence() | ConfirmFenced() | CheckFencing(last=False) if not self._may(
                 user, request
             ):
-                text = "the access lists do not let you change what the status says of this"
+                node = request.target if isinstance(request, Fence | ConfirmFenced) else request.node or "all nodes"
+                text = f"permission denied: this request requires write access to the status of {node} in the ACLs"
                 self._close(number, Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text))
             case CleanupResource() | Fence() | ConfirmFenced():
                 self._outbox.put(TellDc(Forward(number, request, user, event.asker)))
