@@ -28,7 +28,7 @@ class QueryCib(msgspec.Struct, frozen=True, tag=True):
     """The user whose ACLs apply. This is ignored unless the client is root or hacluster."""
     section: str = ""
     node_path: bool = False
-    """See `cib.requests.Request`."""
+    """Whether to return the paths of the matches instead of their XML. See `cib.requests.Request`."""
 
 
 class QueryNode(msgspec.Struct, frozen=True, tag=True):
@@ -383,7 +383,7 @@ class ClusterState(msgspec.Struct, frozen=True, tag=True):
     dc: str
     """The DC's name, or empty while there is no DC."""
     fsa_state: str
-    """S_IDLE, S_TRANSITION_ENGINE, S_NOT_DC …"""
+    """The controller's state, such as S_IDLE, S_TRANSITION_ENGINE or S_NOT_DC."""
     view: int
     """The membership number, or 0 if this node is not a member."""
     members: tuple[str, ...]
@@ -443,7 +443,7 @@ class FenceRecord(msgspec.Struct, frozen=True):
     device: str
     client: str
     completed_at: int
-    """Wall clock seconds, 0 while pending."""
+    """The Unix time of completion, or 0 while the operation is pending."""
     reason: str = ""
     asked_at: int = 0
     """The Unix time of the request, or 0 if unknown."""
@@ -457,7 +457,7 @@ class FenceRecord(msgspec.Struct, frozen=True):
 
 
 class FenceRecords(msgspec.Struct, frozen=True, tag=True):
-    """Answer to FenceHistory."""
+    """Answer to FenceHistory: the fencing operations, newest first."""
 
     id: int
     records: tuple[FenceRecord, ...]
@@ -517,7 +517,7 @@ class Divergence(msgspec.Struct, frozen=True):
 
 
 class Divergences(msgspec.Struct, frozen=True, tag=True):
-    """Answer to ListDivergences."""
+    """Answer to ListDivergences: the saved conflicting copies of the CIB."""
 
     id: int
     kept: tuple[Divergence, ...]
@@ -559,7 +559,7 @@ class Outline(msgspec.Struct, frozen=True, tag=True):
     Empty if the cluster is small enough to read in full, or its services are not known yet.
     """
     xml: bytes = b""
-    """See `Document.to_outline_bytes`."""
+    """The abridged CIB from `Document.to_outline_bytes`."""
     services: bytes = b""
     """The latest service states (`pengine.explain.service_values.Service`), encoded as MessagePack."""
     state: str = ""

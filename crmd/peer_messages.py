@@ -327,7 +327,7 @@ class Forward(msgspec.Struct, frozen=True, tag=True):
 
 
 class ForwardAnswer(msgspec.Struct, frozen=True, tag=True):
-    """Answer to Forward."""
+    """The reply to a forwarded client request."""
 
     number: int
     reply: ClientReply
@@ -341,7 +341,7 @@ class FilesOrder(msgspec.Struct, frozen=True, tag=True):
 
 
 class FilesAnswer(msgspec.Struct, frozen=True, tag=True):
-    """Answer to FilesOrder."""
+    """Member to DC: the result of changing ha.cf or authkeys."""
 
     term: Term
     taken: FilesTaken

@@ -88,7 +88,7 @@ class ToolConnection(unix.Connection):
         self.close()
 
 
-# ---
+# Admitting clients
 
 
 @dataclass(slots=True, eq=False)
