@@ -27,7 +27,7 @@ def sentences(
         notices[text] = Topic(code)
 
     if waiting:
-        add("controller-awaited", f"Waiting for the controller of {', '.join(waiting)}.")
+        add("controller-awaited", f"Waiting for the controller of {', '.join(waiting)} to respond.")
     without_vote = [name for name in members if name not in voters] if voters else []
     if without_vote:
         add(

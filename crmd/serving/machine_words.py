@@ -78,7 +78,7 @@ def _check_result(result: Finished) -> None:
     _check_numbers(result.call_id, result.exit_code, result.started_at, result.changed_at)
     _check_numbers(result.exec_ms, result.queue_ms)
     if max(len(result.exit_reason), len(result.output)) > 8 * TEXT_MAX:
-        raise ValueError("a result is too long")
+        raise ValueError("the output of an operation result is too long")
     lines = result.error_lines or ()
     if len(lines) > ERROR_LINES_MAX or any(len(line) > ERROR_LINE_LENGTH for line in lines):
         raise ValueError("the error output of a result is too long")
@@ -109,12 +109,12 @@ def _check_names(*names: str) -> None:
 
 def _check_texts(*texts: str) -> None:
     if any(len(text) > TEXT_MAX or _NOT_IN_XML.search(text) for text in texts):
-        raise ValueError("a text is too long, or has control characters")
+        raise ValueError("a text field is too long or contains control characters")
 
 
 def _check_numbers(*numbers: int) -> None:
     if any(abs(number) > _NUMBER_MAX for number in numbers):
-        raise ValueError("a number is too large")
+        raise ValueError("a numeric field is out of range")
 
 
 def _tidy(text: str) -> str:
