@@ -41,7 +41,7 @@ def skip_line(file: IO[bytes]) -> None:
 
 def check_encoding(file: IO[bytes], name: str) -> None:
     """Raise Failure if a log is in UTF-16, which would otherwise appear to be empty. Rewinds the file."""
-    start = file.read(2)
+    start = file.readline(2)
     file.seek(0)
     if start in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):
         text = f"cannot read the log {name}: it is encoded in UTF-16. Convert it to UTF-8, for example with iconv"
