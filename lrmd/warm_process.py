@@ -60,8 +60,10 @@ def serve(worker: socket.socket) -> NoReturn:
             _, descriptors = receive(worker, 1)
             if not descriptors:
                 break
-            code = _perform(pass_gate(descriptors))
-            if not _let_go_of_outputs() or _traces() != untouched:
+            command = pass_gate(descriptors)
+            code = _perform(command)
+            # Dropped privileges cannot be regained, so the cluster's next operation would run as that user.
+            if not _let_go_of_outputs() or command.rights is not None or _traces() != untouched:
                 break
             worker.send(bytes((code & 0xFF,)))
     except OSError:
