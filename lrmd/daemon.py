@@ -250,6 +250,8 @@ class ExecutorDaemon:
         )
         if operation.container and self._waits_for_container(event, operation):
             return
+        if operation.container and (warning := self._containers.seccomp_warning(operation.container)):
+            self._log(warning)
         if operation.resource and (end.signal or has_failed(operation, exit_code)):
             self._take_failure(event, operation)
         else:

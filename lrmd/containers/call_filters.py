@@ -34,13 +34,23 @@ class _Program(ctypes.Structure):
     _fields_ = (("length", ctypes.c_ushort), ("instructions", ctypes.c_char_p))
 
 
+def has_filters(first: FirstProcess) -> bool:
+    """Return whether the container's init process runs under a seccomp filter."""
+    return first.status().get("Seccomp") == [str(_MODE_FILTER)]
+
+
+def unfiltered_marker(init_cache: Path) -> Path:
+    """Return the file that holds the identity of an init process whose filters could not be read."""
+    return init_cache.with_name(f"{init_cache.name}@unfiltered")
+
+
 def of(first: FirstProcess, kept: Path) -> list[bytes]:
     """Return the init process's seccomp filters, oldest first, using the cache file `kept`.
 
     The list is empty if the host does not allow reading filters. Any failure that the container itself can cause, such
     as by attaching its own tracer, raises `OSError` so that it cannot bypass the filters.
     """
-    if first.status().get("Seccomp") != [str(_MODE_FILTER)] or _is_barred():
+    if not has_filters(first) or _is_barred():
         return []
     with open(os.open(kept, os.O_RDWR | os.O_CREAT, 0o600), "r+b", buffering=0) as file:
         fcntl.flock(file, fcntl.LOCK_EX)  # A process can have only one tracer.

@@ -120,6 +120,10 @@ class _Entering:
         with contextlib.suppress(FileNotFoundError):  # The container was started outside the cluster.
             os.chown(directory / ASK, *confinement.owner(first))
         filters = call_filters.of(first, note.with_name(f"{note.name}@filters"))
+        if not filters and call_filters.has_filters(first):
+            # This process has no log, so the executor logs the warning. A full disk must not fail the operation.
+            with contextlib.suppress(OSError):
+                call_filters.unfiltered_marker(note).write_text(first.identity)
         self._is_shielded = first_step.is_shielded(first)
         if not self._is_shielded:
             self._worker.close()

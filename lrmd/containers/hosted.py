@@ -12,10 +12,11 @@ from msgspec.structs import replace
 from ipc import exit_codes
 from ipc.bundle_mounts import ASKER_VARIABLE, mount_options
 from ipc.directories import NodeDirectories
+from ipc.note import Note
 from lrmd.agent_environment import DEFAULT_OCF_ROOT, ocf_environment
 from lrmd.agent_processes import AgentProcesses, ProcessEnd
-from lrmd.classes.agent_class import AgentNotFound, Launch, entries, is_name
-from lrmd.containers import directory, first_process
+from lrmd.classes.agent_class import AgentNotFound, Launch, entries, is_name, read_text
+from lrmd.containers import call_filters, directory, first_process
 from lrmd.containers.first_process import RUNTIMES, FirstProcess
 from lrmd.containers.tool_calls import ToolAnswer, ToolCalls, ToolRequest
 from lrmd.events import SignalGroup
@@ -62,6 +63,8 @@ class HostedContainers:
         self._nodes: dict[str, str] = {}
         self._active: list[str] = []
         self._watched: dict[str, FirstProcess] = {}
+        self._warned: dict[str, str] = {}
+        """For each container, the init process whose unreadable seccomp filter was already reported."""
         self._answers: dict[int, asyncio.Future[ToolAnswer]] = {}
         self._run_ids = count(TOOL_RUNS.start)
 
@@ -110,6 +113,20 @@ class HostedContainers:
             self._watched[container] = first
             asyncio.get_running_loop().add_reader(first.ends, self._ended, container)
         return container in self._watched
+
+    def seccomp_warning(self, container: str) -> Note | None:
+        """Return a warning, once per container start, if agents run in the container without its seccomp filter."""
+        identity = read_text(call_filters.unfiltered_marker(self._notes / container))
+        first = self._watched.get(container)
+        if first is None or first.identity != identity or self._warned.get(container) == identity:
+            return None
+        self._warned[container] = identity
+        text = (
+            f"Resource agents run in container {container} without its seccomp filter, because this host does not "
+            "allow reading the filter. Check kernel.yama.ptrace_scope, the SELinux or AppArmor policy, and any seccomp "
+            "filter on Pacekeeper itself; see 'crm help manual bundles'"
+        )
+        return Note("warning", "container.no_seccomp", text, {"resource": container})
 
     def keep(self, active: Collection[str]) -> None:
         """Update the set of possibly active resources, and clean up after containers that have stopped."""
