@@ -264,22 +264,3 @@ def end_tag(pattern: Pattern, *, lenient: bool = False) -> Pattern:
     if isinstance(pattern, After):
         return pattern.right if lenient or pattern.left.nullable else NOT_ALLOWED
     return NOT_ALLOWED
-
-
-def take_element(pattern: Pattern, taken: Pattern) -> Pattern:
-    """Return the pattern that remains after an element that matches `taken`."""
-    if isinstance(pattern, ElementPattern):
-        return EMPTY if pattern is taken else NOT_ALLOWED
-    if isinstance(pattern, ChoicePattern):
-        return choice(take_element(pattern.left, taken), take_element(pattern.right, taken))
-    if isinstance(pattern, OneOrMore):
-        return group(take_element(pattern.inner, taken), choice(pattern, EMPTY))
-    if isinstance(pattern, GroupPattern):
-        first = group(take_element(pattern.left, taken), pattern.right)
-        return choice(first, take_element(pattern.right, taken)) if pattern.left.nullable else first
-    if isinstance(pattern, Interleave):
-        return choice(
-            interleave(take_element(pattern.left, taken), pattern.right),
-            interleave(pattern.left, take_element(pattern.right, taken)),
-        )
-    return NOT_ALLOWED
