@@ -93,8 +93,8 @@ class ExecutorClients:
                 self._questions.list_agents(connection, message)
                 return ""
         return (
-            f"only the controller, running as {those_who_may(Deed.ORDER)}, may request operations. Other "
-            "clients may list agents and run meta-data and validate-all"
+            f"only the controller may request operations, and only {those_who_may(Deed.ORDER)} may act as controller. "
+            "Other clients may list agents and run meta-data and validate-all"
         )
 
     def _attach(self, connection: Connection, greeting: Hello) -> None:

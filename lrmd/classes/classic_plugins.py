@@ -25,14 +25,14 @@ _TELLS_WHY = {"HA_LOGD": "no", "HA_LOGFILE": "/dev/stderr"}
 """Plugins report errors only to their log, so direct the log to standard error."""
 _PLUG = (
     '<parameter name="plug" unique="0" required="0"><content type="string"/>'
-    + '<shortdesc lang="en">The node to fence, set by the cluster</shortdesc></parameter>'
+    '<shortdesc lang="en">The node to fence, set by the cluster</shortdesc></parameter>'
 )
 _ACTIONS = "".join(f'<action name="{name}" timeout="20"/>' for name in ("on", "off", "reboot", "list"))
 _DESCRIBE = (
     '"$0" -t "$1" -m | sed '
     f"-e 's|<parameters>|&{_PLUG}|' "
     f"-e 's|<actions>|&{_ACTIONS}|' "
-    # It tells the state of the device, and of no node.
+    # A plugin's status action reports on the device, not on a node.
     """-e '/<action name="status"/d'"""
 )
 

@@ -20,10 +20,10 @@ ASK, CALLS, NODE = "ask", "calls", "node"
 
 _VALUES = " ".join(f'"${name}"' for name in VARIABLES)
 _TOOL = rf"""#!/bin/sh
-# Has the host's executor run the tool of this name. Standard input is left alone unless an option asks for it.
+# Asks the host's executor to run the tool with this name. Standard input is read only if an option requires it.
 tool=${{0##*/}}
 away() {{ echo "$tool: $1" >&2; exit 102; }}
-[ -w {INSIDE}/{ASK} ] || {{ echo "$tool: only root and the container's user may ask the cluster" >&2; exit 4; }}
+[ -w {INSIDE}/{ASK} ] || {{ echo "$tool: only root and the container's user may run cluster tools" >&2; exit 4; }}
 read -r id </proc/sys/kernel/random/uuid
 call={INSIDE}/{CALLS}/$$-$id
 exec 3<>{INSIDE}/{ASK}
@@ -40,10 +40,10 @@ exec 3>&- 4<"$call.answer"
     case "$tool $* " in cibadmin*" -p "* | cibadmin*" --xml-pipe "*) cat ;; esac
 }} >"$call.words"
 eval "$(cat <&4)"
-away "the executor of this container's host gave no answer; look whether the tool has done its work"
+away "the executor of this container's host gave no answer. Check whether the command took effect before you retry"
 """
 _FIRST = f"""#!/bin/sh
-# Keeps the container alive. The cluster has no use for the daemon, but an image that has it was made to run it.
+# Keeps the container running. Pacekeeper does not need pacemaker-remoted, but an image that has it expects it to run.
 for daemon in /usr/sbin/pacemaker-remoted /usr/sbin/pacemaker_remoted; do
     [ -x $daemon ] && exec $daemon
 done
