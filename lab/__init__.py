@@ -1,9 +1,9 @@
-"""A whole cluster on one machine.
+"""Runs or simulates a whole cluster on one machine.
 
-- `namespaces`: real processes, a node being a set of Linux namespaces; for people, for the demo and for tests
-- `loopback`: the same without root, on loopback addresses
-- `machine`: one node that boots a real systemd
-- `demo`: the web service that fails over and back, measured
-- `simulator`: the same cores in one process, on virtual time, with faults from a seed
-- `drill`: the simulator with somebody's own configuration, for `crm cluster drill --random`
+- `namespaces`: real daemons on nodes made of Linux namespaces, for the demo, tests and experiments
+- `loopback`: real daemons on loopback addresses, which needs no root privileges
+- `demo`: measures the failover and failback of a web service
+- `soak`: injects faults into a real cluster for hours
+- `simulator`: the daemons' cores in one process, with virtual time and seeded faults
+- `drill`: simulates a user's configuration for `crm cluster drill --random`
 """

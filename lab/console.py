@@ -1,4 +1,4 @@
-"""The web console of a cluster that goes on running, for a browser on this machine."""
+"""Makes the web console of a lab cluster reachable from a browser on the host."""
 
 import re
 import socket
@@ -21,14 +21,14 @@ Call = tuple[list[str], dict[str, str]]
 
 
 def is_installed() -> bool:
-    """Whether its packages are here: they are an extra."""
+    """Return whether the console's optional dependencies are installed."""
     return all(find_spec(name) is not None for name in ("starlette", "uvicorn"))
 
 
 def address(opening: Call, serving: Callable[[], Call]) -> str:
-    """An address that lets in one browser, within a minute. The console is started where it does not run yet.
+    """Return a single-use login URL that is valid for one minute, starting the console if necessary.
 
-    `opening` carries out OPENING on a node, `serving` starts its console. Raises LabError.
+    `opening` runs `OPENING` on a node. `serving` returns the command that starts its console. Raises LabError.
     """
     found = way_in(opening)
     if found:
@@ -43,7 +43,10 @@ def address(opening: Call, serving: Callable[[], Call]) -> str:
 
 
 def on_all(node: Node, nodes: Iterable[Node]) -> str:
-    """The same for a node with a network of its own. All that are on get a console, so that its history is whole."""
+    """Return a login URL for a node in a network namespace.
+
+    The console is started on every running node, so that it can show the history of the whole cluster.
+    """
 
     def started(each: Node) -> str:
         serving = each.command(["pacekeeper", "console", "--port", str(PORT)]), each.environment()
@@ -61,7 +64,7 @@ def on_all(node: Node, nodes: Iterable[Node]) -> str:
 
 
 def _port_here(node: Node) -> int:
-    """Of this machine's loopback address; it leads to the node's console for as long as the node is on."""
+    """Return a loopback port of the host that is forwarded to the node's console until the node is powered off."""
     known = node.run(["cat", "/run/console-port"], check=False).stdout
     if known:
         return int(known)
@@ -84,7 +87,7 @@ def _start(call: Call, *descriptors: int) -> None:
 
 
 def way_in(opening: Call) -> str:
-    """The address; empty where the console does not run."""
+    """Return a login URL, or an empty string if the console is not running."""
     command, environment = opening
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     return re.sub(r"//[^:/]+:", "//localhost:", done.stdout.strip())

@@ -1,6 +1,1 @@
-"""The demo: the example's web service on two nodes; a power cut, the takeover, the return, measured by a client.
-
-- `stage`: the cluster of namespaces the story plays on
-- `story`: what happens, and what is measured
-- `command`: options, cleaning up; `interrupts`: Ctrl-C
-"""
+"""The demo: runs a web service on two nodes and measures its downtime during a failover and a failback."""

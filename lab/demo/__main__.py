@@ -1,11 +1,12 @@
-"""`./run demo`: see lab.demo."""
+"""The entry point of `./run demo`."""
 
 import sys
 
 from lab.demo.interrupts import Interrupts
 
 if __name__ == "__main__":
-    interrupts = Interrupts()  # first: the imports take most of a second, and one of them may swallow a Ctrl-C
+    # Install the handlers first: the imports take almost a second and may swallow a KeyboardInterrupt.
+    interrupts = Interrupts()
     from lab.demo.command import main
 
     sys.exit(main(interrupts))

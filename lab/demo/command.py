@@ -1,4 +1,4 @@
-"""The command line of the demo: chooses the stage, plays the story, tells it, and cleans up whatever happens."""
+"""The demo's command line: sets up a cluster, runs the scenario, prints the results and cleans up."""
 
 import argparse
 import sys
@@ -16,11 +16,11 @@ from lab.namespaces.lab import available
 from lab.namespaces.node import LabError
 
 LOG_TAIL = 3000
-"""Characters of each node's log that are shown when something went wrong."""
+"""The number of characters of each node's log that are printed after an error."""
 
 
 def main(interrupts: Interrupts) -> int:
-    """Play the demo; 0 when everything happened, 130 after Ctrl-C, 1 otherwise."""
+    """Run the demo. Return 0 on success, 130 if interrupted, and 1 on failure."""
     options = _options()
     stage: DemoSite | None = None
     kept = False
@@ -39,7 +39,7 @@ def main(interrupts: Interrupts) -> int:
     except KeyboardInterrupt:
         return _interrupted()
     except Exception as error:
-        if interrupts.came:  # a command that the same Ctrl-C ended
+        if interrupts.came:  # The same Ctrl-C killed a child command.
             return _interrupted()
         if not isinstance(error, LabError | TimeoutError):
             raise
@@ -52,7 +52,7 @@ def main(interrupts: Interrupts) -> int:
 
 
 def _console(stage: DemoSite) -> str:
-    """How to look at it with a browser, or why not."""
+    """Return instructions for opening the web console, or the reason why it is unavailable."""
     if not is_installed():
         return "For its web console: pip install 'pacekeeper[console]'\n"
     try:
@@ -111,11 +111,11 @@ def _logs(stage: DemoSite) -> str:
     return text
 
 
-# How the demo is told: for people as text, for programs as one JSON object.
+# Output formats
 
 
 def as_text(story: Demo) -> str:
-    """The three moments as crm_mon shows them, then the measured moves."""
+    """Format the three crm_mon snapshots, followed by a table of the measured times."""
     parts = []
     for moment in story.moments:
         parts.append(f"--- {moment.name} " + "-" * (72 - len(moment.name)))
@@ -132,7 +132,7 @@ def as_text(story: Demo) -> str:
 
 
 def as_json(story: Demo) -> str:
-    """One object: moves and moments."""
+    """Format the results as a JSON object with the keys `moves` and `moments`."""
     return msgspec.json.encode(
         {
             "moves": story.moves,

@@ -1,28 +1,28 @@
-"""Ctrl-C and SIGTERM: they end the demo, but only where nothing is cut in two."""
+"""Defers SIGINT and SIGTERM until the demo can stop safely."""
 
 import os
 import signal
 
 
 class Interrupts:
-    """Remembers both signals until somebody asks.
+    """Records SIGINT and SIGTERM so that the program can check for them at safe points.
 
-    An exception that a signal handler raises can come out anywhere: in an import, amid a library's cleaning up, or in a
-    finalizer, where Python prints it and goes on. So the handler raises nothing.
+    The handler raises no exception, because that exception could surface anywhere: in an import, in a library's cleanup
+    code, or in a finalizer, where Python would print and ignore it.
     """
 
     def __init__(self) -> None:
         self.came = False
-        """Whether one came, at whatever time."""
+        """Whether a signal has been received."""
         self._process = os.getpid()
         signal.signal(signal.SIGINT, self._remember)
         signal.signal(signal.SIGTERM, self._remember)
 
     def check(self) -> None:
-        """Raises KeyboardInterrupt when one came."""
+        """Raise KeyboardInterrupt if a signal has been received."""
         if self.came:
             raise KeyboardInterrupt
 
     def _remember(self, number: int, frame: object) -> None:
-        # A process that a library forked from this one ends by itself in a moment, with what this one waits for.
+        # Ignore the signal in a child that a library forked. The child exits soon, and the parent needs its result.
         self.came = os.getpid() == self._process

@@ -1,4 +1,4 @@
-"""The stage of namespaces: two nodes and a client from the files of an example."""
+"""Builds the demo's two nodes and client in network namespaces from the example's files."""
 
 import shutil
 import sys
@@ -16,12 +16,12 @@ PAGE = "<h1>served from the shared disk</h1>\n"
 
 
 class NamespaceStage:
-    """Real nodes: own network, processes, mounts and names; a shared disk on a loop device."""
+    """A demo cluster whose nodes have their own namespaces and share a disk on a loop device."""
 
     nodes = NODES
 
     def __init__(self, example: Path) -> None:
-        """Everything is laid ready, nothing runs. Raises LabError where namespaces are not permitted."""
+        """Prepare the nodes without starting them. Raises LabError if namespaces are not permitted."""
         self.left_out: tuple[str, ...] = ()
         self.lab = Lab.create(NODES)
         try:
@@ -44,45 +44,45 @@ class NamespaceStage:
 
     @property
     def place(self) -> str:
-        """Where it plays, for people."""
+        """A description of where the cluster runs, for display."""
         return f"network namespaces, {self.lab.directory}"
 
     def boot(self) -> None:
-        """Power on: nodes and client."""
+        """Power on the nodes and the client."""
         self.lab.boot()
         self.lab.client.boot()
 
     def start(self, node: str | None = None) -> None:
-        """`heartbeat start` on a node (booting it when it is off), or on all."""
+        """Run `heartbeat start` on one node, booting it if necessary, or on all nodes."""
         if node is not None and not self.lab[node].is_on:
             self.lab[node].boot()
         self.lab.start([node] if node else None)
 
     def kill(self, node: str) -> None:
-        """A power cut."""
+        """Cut a node's power."""
         self.lab.power_cut(node)
 
     def directories(self, node: str) -> NodeDirectories:
-        """For the client API of a node."""
+        """Return the directories through which the client API reaches a node."""
         return self.lab[node].directories()
 
     def command(self, node: str, *argv: str) -> str:
-        """What a command on a node prints."""
+        """Run a command on a node and return its output."""
         return self.lab[node].run(argv).stdout
 
     def probe(self) -> Recording:
-        """Let the client ask for the page, from now on."""
+        """Start requesting the web page continuously from the client."""
         isolated = ["-I"] if sys.flags.isolated else []
         return Recording(
             self.lab.client.spawn([sys.executable, *isolated, "-m", "lab.probe", SERVICE, "80", str(CLOSED_PORT)])
         )
 
     def double_mounts(self) -> list[str]:
-        """What must not have happened."""
+        """Describe each occasion on which both nodes had the shared disk mounted."""
         return list(self.lab.double_mounts)
 
     def keep(self) -> str:
-        """Leave it running; says how to get in and how to end it."""
+        """Leave the cluster running and return instructions for using and stopping it."""
         self.lab.write_kept()
         return (
             "The cluster goes on running.\n"
@@ -93,14 +93,14 @@ class NamespaceStage:
         )
 
     def console(self, node: str) -> str:
-        """See `lab.console.address`."""
+        """Return a login URL for a node's web console."""
         return self.lab.console(node)
 
     def log(self, node: str) -> str:
-        """The node's log."""
+        """Return the contents of a node's log."""
         return self.lab[node].file("/var/log/ha-log").read_text(errors="replace")
 
     def close(self) -> None:
-        """Clean everything up."""
+        """Stop the cluster and remove its files."""
         self.lab.close()
         shutil.rmtree(self.lab.directory, ignore_errors=True)

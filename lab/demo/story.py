@@ -1,4 +1,4 @@
-"""What happens in the demo, and what is measured: a power cut and its takeover, a return and its failback."""
+"""The demo scenario: cuts a node's power, restarts the node, and measures the failover and the failback."""
 
 import time
 from collections.abc import Callable
@@ -17,7 +17,7 @@ SETTLE_MS = 400
 
 
 class DemoSite(Protocol):
-    """Where the story plays: namespaces, or loopback addresses."""
+    """The cluster on which the demo runs, either in namespaces or on loopback addresses."""
 
     nodes: tuple[str, str]
     left_out: tuple[str, ...]
@@ -39,7 +39,10 @@ class DemoSite(Protocol):
 
 
 class Takeover(msgspec.Struct, frozen=True):
-    """The service moved. Milliseconds from the cause; outage as the client saw it."""
+    """The timings of one failover or failback.
+
+    `outage_ms` is the downtime that the client observed. The other times are measured from the triggering event.
+    """
 
     cause: str
     from_node: str = msgspec.field(name="from")
@@ -51,25 +54,25 @@ class Takeover(msgspec.Struct, frozen=True):
 
 
 class Moment(msgspec.Struct, frozen=True):
-    """Where everything was at one point of the story."""
+    """The location of every resource at one point of the demo."""
 
     name: str
     resources: dict[str, str]
     snapshot: str = ""
-    """What crm_mon printed; not part of the JSON report."""
+    """The output of crm_mon. It is not part of the JSON report."""
 
 
 class Demo(msgspec.Struct, frozen=True):
-    """The whole demo."""
+    """The results of the demo."""
 
     moves: tuple[Takeover, ...]
     moments: tuple[Moment, ...]
 
 
 def play(stage: DemoSite, say: Callable[[str], None], check: Callable[[], None] = lambda: None) -> Demo:
-    """Run the demo on a stage that is laid ready. Raises TimeoutError when something does not happen.
+    """Run the demo on a prepared cluster. Raises TimeoutError if a step does not complete.
 
-    `check` is called wherever the story may end early, by what it raises.
+    `check` is called at every point where the demo can stop safely, and may raise an exception to stop it.
     """
     first, second = stage.nodes
     say(f"Starting a cluster of 2 nodes ({stage.place})")
@@ -111,7 +114,7 @@ def play(stage: DemoSite, say: Callable[[str], None], check: Callable[[], None] 
 
 
 def short(node: str) -> str:
-    """A node's name without its domain."""
+    """Return a node's name without its domain."""
     return node.partition(".")[0]
 
 

@@ -1,4 +1,4 @@
-"""Reads a request from standard input, and writes a line for each answer: see `manage.drill.random_messages`."""
+"""Reads a drill request from standard input and writes JSON lines, as defined in `manage.drill.random_messages`."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from lab.drill.seed import play_seed
 from manage.drill.random_messages import Answer, Model, Request, Unplayable
 
 IN_VAIN_MAX = 5
-"""After so many seeds in a row in which nothing comes up, no more are played."""
+"""The drill ends early after this many consecutive seeds without a fault or a finding."""
 _HOUR_MS = 3_600_000
 
 
 def answers(request: Request) -> Iterator[Answer]:
-    """The same request gets the same ones."""
+    """Yield a description of the model, then the result of each seed. The output depends only on the request."""
     try:
         model = ClusterModel(request)
     except (NothingToPlay, CibError) as error:
@@ -40,7 +40,7 @@ def answers(request: Request) -> Iterator[Answer]:
 
 
 def main() -> None:
-    """It may run on a node, whose daemons go first."""
+    """Serve one request at low priority, because the drill may share a machine with the cluster daemons."""
     os.nice(10)
     gc.set_threshold(20_000)
     for answer in answers(msgspec.json.decode(sys.stdin.buffer.read(), type=Request)):

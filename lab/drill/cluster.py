@@ -1,4 +1,4 @@
-"""Somebody's cluster in the simulator: it keeps the chain of events, and notices what goes wrong in an instant."""
+"""Simulates a user's cluster, records its events, and detects problems such as a resource that is active twice."""
 
 from __future__ import annotations
 
@@ -33,10 +33,10 @@ if TYPE_CHECKING:
     from stonith.device import Device
 
 USUAL_PACE, BUSY_PACE = (0.8, 1.2), (1.5, 2.0)
-"""How many times as long as the last time an operation takes."""
+"""The ranges of the factor by which an operation's last observed duration is multiplied."""
 UNSEEN_MS = (200, 1_500)
 REPEATED_MAX = 20
-"""So often the same operation may follow one fault."""
+"""The number of times that one operation may repeat after a fault before the cluster is considered to loop."""
 FENCED_MAX = 5
 DEEDS = {
     "start": "starts", "stop": "stops", "promote": "promotes", "demote": "demotes",
@@ -46,13 +46,13 @@ _TOLD = frozenset({
     "peer.lost", "fence.ordered", "fence.attempt_failed", "fence.own_reset", "fence.failed", "self-stop.begin",
     "remote.lost", "remote.sought", "guest.down", "machine.empties", "operation.failed", "quorum.changed",
 })  # fmt: skip
-"""The events of the daemons' logs that belong into a chain."""
+"""The log events that are included in a finding's timeline."""
 _STIRRING = frozenset({"view.installed", "dc.elected", "remote.joined"})
 _FENCING = "fencing: 'crm cluster fence-setup'"
 
 
 class Deed(NamedTuple):
-    """An agent has begun it."""
+    """An operation that a resource agent has begun."""
 
     task: str
     name: str
@@ -60,7 +60,7 @@ class Deed(NamedTuple):
 
 
 class _Untraced(World):
-    """A world that keeps no trace."""
+    """A simulation that discards its trace."""
 
     def trace(self, who: str, what: str) -> None: ...
 
@@ -88,7 +88,11 @@ class _AnyRemotes(RemoteWatch):
 
 
 class DrilledCluster(SimulatedCluster):
-    """One episode after the other: from rest through faults to rest."""
+    """A simulated cluster with a user's configuration.
+
+    It runs a series of episodes. Each begins with a stable cluster, injects faults, and ends when the cluster is stable
+    again.
+    """
 
     def __init__(self, model: ClusterModel, seed: int) -> None:
         world, scenario = _Untraced(seed), replace(model.scenario, seed=seed)
@@ -106,7 +110,7 @@ class DrilledCluster(SimulatedCluster):
         self.begin_episode()
 
     def begin_episode(self) -> None:
-        """Forget the last one."""
+        """Start a new timeline and reset the state of the previous episode."""
         self.began = self.world.now
         self.stirred_at: int = self.world.now
         self.chain: list[Event] = []
@@ -115,38 +119,41 @@ class DrilledCluster(SimulatedCluster):
         self.booted_at: dict[str, int] = {}
         self.is_busy = False
         self.is_spoilt = False
-        """Something was found that explains whatever follows."""
+        """Whether a problem was found that would explain any later problem of this episode."""
         self.is_restless = False
         self.without_quorum: set[str] = set()
-        """The nodes that have decided something without it."""
+        """The nodes that ran the scheduler without quorum."""
         self.to_fail: set[tuple[str, str]] = set()
-        """The next such task of such a resource fails."""
+        """The (action, resource) pairs whose next execution fails."""
         self._stop_failed: set[tuple[str, str]] = set()
         self._counts: Counter[tuple[str, ...]] = Counter()
         self._fenced_by: dict[str, tuple[str, int]] = {}
-        """By node: who had it fenced last, and which of its boots that ended."""
+        """For each fenced node, the node that last fenced it and the target's boot count at that time."""
 
-    # -- the chain -------------------------------------------------------------------------------------------------
+    # Timeline and findings
 
     def tell_event(self, text: str, resource: str = "", *, is_fault: bool = False) -> None:
-        """Add to the chain."""
+        """Append an event to the current episode's timeline."""
         self.chain.append(Event(self.world.now - self.began, text, resource, is_fault))
 
     def find(self, kind: Kind, cause: str, subject: str, text: str, *mends: str, about: str = "") -> None:
-        """`about`: the primitive whose chain matters; empty: all."""
+        """Record a finding unless it repeats or follows from an earlier one.
+
+        If `about` names a primitive, the finding's timeline omits unrelated resources.
+        """
         if self.is_spoilt or any((kind, cause, subject) == (e.kind, e.cause, e.subject) for e in self.findings):
             return
         self.findings.append(Finding(kind, cause, subject, text, mends, self.chain_of(about)))
 
     def chain_of(self, name: str) -> tuple[Event, ...]:
-        """The episode so far, without what was done to resources that have nothing to do with this one."""
+        """Return the episode's timeline without the events of resources that are unrelated to `name`."""
         if name not in self.model.primitives:
             return tuple(self.chain)
         tied = {self.model.tied_to(each) for each in (name, *(need.base for need in self.model.needs.get(name, ())))}
         return tuple(each for each in self.chain if not each.resource or self.model.tied_to(each.resource) in tied)
 
     def noted(self, process: SimulatedProcess, note: Note) -> None:
-        """A core says what it decided."""
+        """Add a daemon's log record to the timeline if it is relevant."""
         if note.event in _STIRRING and self._counted(note.event, process.machine.name) <= REPEATED_MAX:
             self.stirred_at = self.world.now
         if note.event not in _TOLD or (note.event == "quorum.changed" and note.fields["quorate"]):
@@ -159,7 +166,7 @@ class DrilledCluster(SimulatedCluster):
             self.tell_event(text, configured_name(str(note.fields.get("resource", ""))))
 
     def decided(self, node: str, answer: Scheduled) -> None:
-        """The policy engine of a node has made a graph."""
+        """Record whether a node ran the scheduler without quorum."""
         controller = self.machines[node].controller
         if controller is not None and not controller.core.cluster_state().quorate:
             self.without_quorum.add(node)
@@ -181,14 +188,14 @@ class DrilledCluster(SimulatedCluster):
         self._counts[what] += 1
         return self._counts[what]
 
-    # -- agents ----------------------------------------------------------------------------------------------------
+    # Resource agents
 
     def pace(self) -> float:
-        """How many times as long as the last time something takes now."""
+        """Draw the factor by which an operation's last observed duration is multiplied."""
         return self.world.rng.uniform(*(BUSY_PACE if self.is_busy else USUAL_PACE))
 
     def fault_of(self, node: str, operation: Operation) -> AgentFault | None:
-        """An agent begins: how long it takes, and whether it fails."""
+        """Check an operation that is about to begin, and return its simulated duration and outcome."""
         name, task = configured_name(operation.resource), operation.action
         if task not in DEEDS or name not in self.model.primitives:
             return None
@@ -197,7 +204,7 @@ class DrilledCluster(SimulatedCluster):
         is_idle_stop = task == "stop" and operation.resource not in machine.resources.active
         fails = (task, name) in self.to_fail and not is_idle_stop
         if fails or is_idle_stop:
-            took_ms = None  # the history tells of work that was done
+            took_ms = None  # The recorded duration applies only to an operation that does its work.
         usual_ms = min(self.world.rng.randint(*UNSEEN_MS), operation.timeout_ms // 4) if took_ms is None else took_ms
         duration = int(usual_ms * self.pace())
         how = f", which fails after {_time(duration)}" if fails else f" ({_time(duration)})"
@@ -219,7 +226,7 @@ class DrilledCluster(SimulatedCluster):
         return AgentFault("fail" if fails else "slow", 1, lasts_ms=duration)
 
     def too_slow(self, name: str, what: str, took_ms: int, timeout_ms: int, task: str = "") -> None:
-        """Something will not end in time; `task`: of a resource, else it is a device."""
+        """Report that an operation will time out. `task` is the resource action, or empty for a fence device."""
         when = (
             "on a busy machine"
             if self.is_busy
@@ -243,7 +250,7 @@ class DrilledCluster(SimulatedCluster):
         self.is_spoilt = self.is_restless = True
 
     def _look_elsewhere(self, here: SimulatedMachine, operation: Operation) -> None:
-        """Whether other machines have what begins here."""
+        """Report a finding if the resource that is being started or promoted already has that role elsewhere."""
         name = configured_name(operation.resource)
         part = self.model.primitives[name]
         others = [each for each in self.all_machines.values() if each is not here]
@@ -260,7 +267,7 @@ class DrilledCluster(SimulatedCluster):
             self.find("twice", cause, name, text, *filter(None, [mend]), about=name)
 
     def _why_twice(self, name: str, other: SimulatedMachine) -> tuple[str, str, str]:
-        """The cause, that in words, and what mends it."""
+        """Return the cause code, the explanation and the advice for a resource that is active on two nodes."""
         if (other.name, name) in self._stop_failed:
             return "stop", "its stop has failed, and on-fail lets the cluster go on", "no on-fail for its stop"
         if not self.scenario.fencing:
@@ -285,7 +292,7 @@ class DrilledCluster(SimulatedCluster):
         return "unfenced", f"{other.name} was not fenced before", ""
 
     def _look_at(self, need: Need, machine: SimulatedMachine, name: str, task: str) -> None:
-        """Whether a resource, or what it needs, begins something at the wrong moment."""
+        """Report a finding if an operation violates the order that a dependency between two resources requires."""
         resources = machine.resources
         rise, fall = ("promote", "demote") if need.promoted else ("start", "stop")
         under_way = {(configured_name(e.operation.resource), e.operation.action) for e in resources.executions.values()}
@@ -308,14 +315,14 @@ class DrilledCluster(SimulatedCluster):
         self.find("order", f"{need.user} {need.base}", need.user, f"{text}, but {need.why}", mend, about=need.user)
 
     def _ordered_as(self, name: str) -> str:
-        """What is in a clone is ordered by the clone's name."""
+        """Return the id to use for a primitive in an order constraint: its clone's id if it is cloned."""
         top = self.model.primitives[name].top()
         return top.id if top.kind == CLONE else name
 
-    # -- fencing ---------------------------------------------------------------------------------------------------
+    # Fencing
 
     def fenced(self, target: SimulatedMachine, by: SimulatedMachine, device: Device) -> None:
-        """A device cuts the power."""
+        """Record that a device is powering off `target`, and check for fence races and fencing loops."""
         self.tell_event(f"{device.id} switches {target.name} off, for {by.name}")
         self.stirred_at = self.world.now
         if not target.powered:
@@ -333,13 +340,13 @@ class DrilledCluster(SimulatedCluster):
             self._is_restless(target.name, f"{target.name} is fenced again and again")
 
     def trusts_reset(self, name: str, life: int) -> None:
-        """Somebody takes a node for reset by its own watchdog."""
+        """Record that the cluster assumes a node's watchdog has reset it."""
         self.tell_event(f"{name} counts as reset by its watchdog")
         self.stirred_at = self.world.now
 
 
 class DrilledOnCorosync(DrilledCluster, CorosyncCluster):
-    """The same with the second engine."""
+    """A drilled cluster that uses the simulated Corosync stack."""
 
 
 def _time(milliseconds: int) -> str:

@@ -1,4 +1,4 @@
-"""The configured fencing devices. Each reaches the nodes that the configuration says, over a network of its own."""
+"""Simulates the user's fence devices, which reach their configured targets over a separate network."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ if TYPE_CHECKING:
 
 BOOT_MS = (20_000, 90_000)
 FENCING_MS = 2_000
-"""Where none was seen."""
+"""The assumed duration of a fencing operation if none has been observed."""
 UNDER_WAY_MS = 500
-"""So long before the power is cut a device has its order, and carries it out whatever becomes of who gave it."""
+"""How long before the power cut a device receives its command. It then proceeds even if the requester dies."""
 DUMP_AWAITED_S = 60
 SWITCH_NOTHING = ("null", "fence_dummy", "fence_heuristics_ping")
 _ASK_THE_NODE = ("ssh", "external/ssh", "suicide")
@@ -29,24 +29,24 @@ _ANSWER_MS = (5, 50)
 
 
 class Devices(Power):
-    """A node is off as soon as one device has switched it off, and boots when none keeps it so."""
+    """The simulated fence devices. A node stays off while at least one device has it powered off."""
 
     def __init__(self, cluster: DrilledCluster) -> None:
         super().__init__(cluster)
         self._drilled = cluster
         self.at_work = 0
-        """How many are about to switch something."""
+        """The number of fencing operations in progress."""
 
     def has_power(self, node: str) -> bool:
-        """Whether nothing keeps it off."""
+        """Return whether no device or fault keeps the node powered off."""
         return not self._off[node]
 
     def keep_off(self, node: str) -> None:
-        """Until `restore`, whatever devices do."""
+        """Keep a node powered off until `restore` is called, even if a device powers it on."""
         self._off[node].add("")
 
     def ask(self, asking: SimulatedMachine, operation: Operation, done: Callable[[int, str], None]) -> None:
-        """A fence agent runs on `asking`; `done(exit code, output)` ends it."""
+        """Simulate a fence agent on the node `asking`, and call `done(exit_code, output)` when it finishes."""
         cluster, world = self._drilled, self._drilled.world
         device = cluster.model.devices.get(operation.secrets_of) or Device("", operation.agent.type, {})
         target = cluster.all_machines.get(operation.parameters.get("nodename", ""))
@@ -95,7 +95,7 @@ class Devices(Power):
         if took_ms and duration > operation.timeout_ms:
             cluster.too_slow(device.id, f"the fencing of {target.name} by {device.id}", took_ms, operation.timeout_ms)
             return
-        # That two random delays may be the same is known, and would be found in every cluster that has them.
+        # Two random delays can always coincide. Reporting that would flag every cluster that uses pcmk_delay_max.
         is_left_to_chance = any("pcmk_delay_max" in each.parameters for each in cluster.model.devices.values())
         under_way_ms = 0 if is_left_to_chance else min(UNDER_WAY_MS, duration)
         boots = asking.boots
@@ -121,11 +121,11 @@ class Devices(Power):
         world.after(duration - under_way_ms, ordered)
 
     def _took_ms(self, device: Device, target: str) -> int:
-        """Without all that the last fencing may have waited for; 0: not known."""
+        """Return the duration of the target's last fencing minus all configured delays, or 0 if it is unknown."""
         model = self._drilled.model
         delay_ms = max(device.delay_base_ms(target), interval_ms_or(device.parameters.get("pcmk_delay_max")))
         delay_ms += interval_ms_or(model.options.values.get("priority-fencing-delay"))
-        # Where a node has several devices, the time may be that of any of them, or of all.
+        # If several devices can fence the node, the duration cannot be attributed to one of them.
         is_its_own = sum(not static_names(each) or in_static_list(each, target) for each in model.devices.values()) == 1
         return max(0, model.fencings_ms.get(target, 0) - delay_ms) if is_its_own else 0
 

@@ -1,4 +1,7 @@
-"""What happens to a drilled cluster. A sound configuration survives each of these, and comes back from any two."""
+"""The faults that a random drill injects.
+
+A correct configuration survives each fault alone and recovers from any two.
+"""
 
 from __future__ import annotations
 
@@ -15,30 +18,30 @@ from lab.simulator.third_party import ARBITER, ROUTER
 from manage.ground.durations import in_words
 
 NOTICED_WITHIN_MS = 900_000
-"""A resource that is looked at less often does not fail here."""
+"""A resource whose monitor interval is longer than this is never chosen to fail."""
 OF_AGENTS = ("crash", "failed_start", "failed_stop")
-"""One at a time: what has failed on all nodes is down in every cluster, until somebody has looked."""
+"""Resource faults are never combined: a resource that failed on all nodes needs a cleanup in any cluster."""
 _OF_AN_INSTANT = ("crash", "failed_start", "controller_dies", "executor_dies", "messaging_dies", "standstill")
 _GIVING_UP = ("block", "stop")
-"""With these values of on-fail somebody has asked for it to stay down."""
+"""The on-fail values with which a failed resource is meant to stay down."""
 
 
 class Fault(NamedTuple):
-    """One that has happened."""
+    """A fault that has been injected."""
 
     text: str
     is_survived: bool = True
-    """Whether every service has to be served while it lasts."""
+    """Whether every service must be available while the fault lasts."""
     node: str = ""
-    """That which is away meanwhile."""
+    """The node that is unavailable while the fault lasts."""
     unwatched: str = ""
-    """The resource that has died where no monitor looks."""
+    """The resource that crashed on a node where it has no monitor."""
     noticed_ms: int = 0
-    """When a monitor looks, at the latest."""
+    """The longest time until a monitor detects the fault."""
 
 
 def kinds_for(model: ClusterModel) -> list[str]:
-    """The methods of `Faults` that mean something there; what is more likely to tell something, twice."""
+    """Return the names of the `Faults` methods that apply to the cluster. The most revealing ones are listed twice."""
     scenario = model.scenario
     kinds = ["crash", "blackout", "controller_dies", "crash", "executor_dies"]
     if len(scenario.nodes) > 1:
@@ -53,7 +56,7 @@ def kinds_for(model: ClusterModel) -> list[str]:
 
 
 class Faults:
-    """Each method makes one happen, and returns it; None where there is nothing that it could happen to."""
+    """Injects faults into a drilled cluster. Each fault method returns the fault, or None if it has no target."""
 
     def __init__(self, cluster: DrilledCluster, rng: random.Random) -> None:
         self._cluster, self._rng = cluster, rng
@@ -62,7 +65,7 @@ class Faults:
         self.any_lasts = False
 
     def happen(self, kind: str) -> Fault | None:
-        """One of `kinds_for`."""
+        """Inject a fault of a kind from `kinds_for` and add it to the timeline."""
         make: Callable[[], Fault | None] = getattr(self, kind)
         fault = make()
         if fault is not None:
@@ -72,7 +75,7 @@ class Faults:
         return fault
 
     def end(self) -> None:
-        """Cables are plugged in, and machines switched on. Nothing is cleaned up."""
+        """Repair the network and bring all nodes back online. Resource failures are not cleaned up."""
         cluster = self._cluster
         cluster.network.heal()
         cluster.power.restore()
@@ -87,7 +90,7 @@ class Faults:
         cluster.stirred_at = cluster.world.now
 
     def end_standby(self) -> None:
-        """It is not heard without quorum."""
+        """Take the nodes out of standby. The request has no effect without quorum, so it may need repeating."""
         for name in self.in_standby:
             self._cluster.clients.set_standby(name, on=False)
 
@@ -112,35 +115,35 @@ class Faults:
         self._cluster.devices.keep_off(machine.name)
         machine.power_off("power cut")
 
-    # -- machines --------------------------------------------------------------------------------------------------
+    # Node faults
 
     def power_cut(self) -> Fault:
-        """Its device still answers."""
+        """Cut a member's power. Its fence device keeps working."""
         machine = self._member()
         self._power_off(machine)
         return Fault(f"{machine.name} loses its power", node=machine.name)
 
     def failing_device(self) -> Fault:
-        """Not for good: the cluster has to try again."""
+        """Cut a member's power and make the first two fencing attempts fail."""
         self._cluster.power.failures_left = 2
         fault = self.power_cut()
         return fault._replace(text=f"{fault.text}, and the first two attempts to fence it fail")
 
     def blackout(self) -> Fault:
-        """The machines come back in any order."""
+        """Cut the power of all nodes. They later boot in random order."""
         for machine in self._cluster.all_machines.values():
             self._power_off(machine)
         return Fault("all machines lose their power", is_survived=False)
 
     def hang(self) -> Fault:
-        """What it runs goes on when it wakes."""
+        """Freeze a member and its guests. Their resources continue to run when they resume."""
         machine = self._member()
         for name in sorted(self._with_guests([machine.name])):
             self._cluster.all_machines[name].pause()
         return Fault(f"{machine.name} hangs")
 
     def standstill(self) -> Fault:
-        """Too short to be lost."""
+        """Pause a member for half the time after which it would be declared lost."""
         scenario, machine = self._scenario, self._member()
         limit_ms = scenario.corosync.token_ms if scenario.corosync else scenario.deadtime_ms - scenario.keepalive_ms
         machine.pause()
@@ -148,7 +151,7 @@ class Faults:
         return Fault(f"{machine.name} stands still for {in_words(round(limit_ms / 2000, 1))}")
 
     def standby(self, name: str = "") -> Fault | None:
-        """Somebody moves everything away."""
+        """Put the named node, or a random member, in standby."""
         name = name or self._member().name
         if name in self._cluster.model.in_standby:
             return None
@@ -157,22 +160,22 @@ class Faults:
         return Fault(f"{name} is put in standby", node=name)
 
     def stop(self) -> Fault:
-        """With `shutdown-lock` its services are meant to wait for it."""
+        """Stop the cluster services on a member. With `shutdown-lock`, its resources are expected to stay down."""
         machine = self._member()
         machine.stop_messaging()
         is_survived = not self._cluster.model.options.shutdown_lock
         return Fault(f"the cluster's software is stopped on {machine.name}", is_survived, machine.name)
 
     def messaging_dies(self) -> Fault | None:
-        """As by the kernel, when memory is short."""
+        """Kill a member's heartbeat daemon, as the OOM killer would."""
         return self._kill("heartbeat", lambda machine: machine.messaging)
 
     def controller_dies(self) -> Fault | None:
-        """The same."""
+        """Kill a member's controller."""
         return self._kill("crmd", lambda machine: machine.controller)
 
     def executor_dies(self) -> Fault | None:
-        """The same."""
+        """Kill a member's executor."""
         return self._kill("lrmd", lambda machine: machine.executor)
 
     def _kill(self, name: str, of: Callable[[SimulatedMachine], SimulatedProcess | None]) -> Fault | None:
@@ -183,7 +186,7 @@ class Faults:
         return Fault(f"{name} is killed on {machine.name}")
 
     def remote_power_cut(self) -> Fault:
-        """Of a remote node that is no guest."""
+        """Cut the power of a remote node that is not a guest node."""
         name = self._remote()
         self._power_off(self._cluster.remotes[name])
         return Fault(f"{name} loses its power")
@@ -191,54 +194,54 @@ class Faults:
     def _remote(self) -> str:
         return self._rng.choice([name for name, each in self._cluster.remotes.items() if not each.launcher])
 
-    # -- the network -----------------------------------------------------------------------------------------------
+    # Network faults
 
     def isolation(self) -> Fault:
-        """All its links at once."""
+        """Disconnect all of a member's links at once."""
         name = self._member().name
         self._cut_off(name)
         return Fault(f"{name} is cut off from the network")
 
     def remote_cut(self) -> Fault:
-        """The same of a remote node."""
+        """Disconnect a remote node from the network."""
         name = self._remote()
         self._cut_off(name)
         return Fault(f"{name} is cut off from the network")
 
     def cut(self) -> Fault:
-        """All else is reached by both."""
+        """Block the traffic between two members. Both can still reach all other nodes."""
         first, second = sorted(self._rng.sample(self._scenario.nodes, 2))
         self._cut([first], [second])
         return Fault(f"{first} and {second} do not hear each other")
 
     def one_way_cut(self) -> Fault:
-        """As by a rule of a firewall."""
+        """Block the traffic between two members in one direction, as a firewall rule might."""
         first, second = self._rng.sample(self._scenario.nodes, 2)
         self._cluster.network.cut(first, second)
         return Fault(f"{second} does not hear {first}, which hears it")
 
     def halves(self) -> Fault:
-        """The loss of several nodes, and maybe of quorum."""
+        """Split the cluster into two halves, which may leave both without quorum."""
         side = sorted(self._rng.sample(self._scenario.nodes, len(self._scenario.nodes) // 2))
         self._cut_off(*side)
         return Fault(f"{', '.join(side)} are cut off from the others", is_survived=False)
 
     def lost_packets(self) -> Fault:
-        """Few enough for any deadtime of three keepalives and more."""
+        """Drop 2% of all packets, which a deadtime of at least three keepalive intervals tolerates."""
         self._cluster.network.weather = Weather(delay_ms=(0, 20), loss=0.02)
         return Fault("the network loses 2 % of the packets")
 
     def third_party_away(self) -> Fault:
-        """The arbiter, the addresses of `ping`, or the quorum device."""
+        """Make the arbiter, the ping addresses or the quorum device unreachable."""
         cluster = self._cluster
         self._cut([cluster.third_party], cluster.machines)
         what = {"arbiter": "the arbiter", "ping": "the addresses of ping"}.get(self._scenario.third_party)
         return Fault(f"no node reaches {what or 'the quorum device'}")
 
-    # -- resources -------------------------------------------------------------------------------------------------
+    # Resource faults
 
     def crash(self) -> Fault | None:
-        """A resource dies where it runs."""
+        """Crash a running resource."""
         found = self._running(*_GIVING_UP, "ignore")
         if found is None:
             return None
@@ -248,20 +251,20 @@ class Faults:
         return Fault(f"{name} dies on {machine.name}", unwatched="" if interval_ms else name, noticed_ms=interval_ms)
 
     def failed_start(self) -> Fault | None:
-        """It dies, and does not come up at the first attempt."""
+        """Crash a monitored resource and make its next start fail."""
         found = self._running(*_GIVING_UP, "ignore")
         if found is None or not (interval_ms := _watched_every_ms(*found)):
             return None
         machine, resource = found
         name = configured_name(resource)
         if self._cluster.model.primitives[name].settings.threshold == 1:
-            return None  # it would cost two nodes
+            return None  # The two failures would ban the resource from two nodes.
         machine.resources.crash(resource)
         self._cluster.to_fail.add(("start", name))
         return Fault(f"{name} dies on {machine.name}, and its next start fails", noticed_ms=interval_ms)
 
     def failed_stop(self) -> Fault | None:
-        """It stays active, and only fencing helps."""
+        """Put a node in standby and make one of its resources fail to stop, which only fencing can resolve."""
         found = self._running(*_GIVING_UP)
         fault = self.standby(found[0].name) if found is not None else None
         if found is None or fault is None:
@@ -284,7 +287,7 @@ class Faults:
 
 
 def _watched_every_ms(machine: SimulatedMachine, resource: str) -> int:
-    """How long it may take until a monitor looks; 0: none does."""
+    """Return the longest time until the resource's next monitor, or 0 if it has no monitor."""
     record = machine.disk.run.resources.get(resource)
     monitors = (each.operation for each in (record.recurring if record is not None else ()))
     return min((each.interval_ms + each.start_delay_ms for each in monitors), default=0)

@@ -1,4 +1,4 @@
-"""The scenario that ha.cf and corosync.conf mean: nodes, times, what decides between two, the watchdog."""
+"""Derives the simulated nodes, timeouts, tiebreaker and watchdog from the user's ha.cf and corosync.conf."""
 
 from __future__ import annotations
 
@@ -20,11 +20,14 @@ _PATH = Path("ha.cf")
 
 
 class NothingToPlay(Exception):
-    """The text says why."""
+    """Raised if the user's cluster cannot be simulated."""
 
 
 def scenario_of(request: Request, members: list[str], *, counts_on_watchdogs: bool) -> tuple[Scenario, str]:
-    """Without seed and faults; and where it is from, in words. The files count where they name one of the members."""
+    """Return a scenario without seed or faults, and a description of its settings and their source.
+
+    The configuration files are used only if they name at least one of `members`.
+    """
     config = _own(request, members)
     listed = config.nodes if config is not None else ()
     ring = _parsed(request.corosync_conf) if config and config.engine == "corosync" else None
@@ -76,7 +79,7 @@ def _parsed(text: str) -> corosync_conf.Section:
 
 
 def _own(request: Request, members: list[str]) -> HaConfig | None:
-    """The file is the same on all nodes: it is read as one of them reads it."""
+    """Parse ha.cf as one of the members would. Return None if it is missing or belongs to another cluster."""
     if not request.ha_cf:
         return None
     named = parse_ha_cf(request.ha_cf, _PATH, "").named.nodes
@@ -90,7 +93,10 @@ def _own(request: Request, members: list[str]) -> HaConfig | None:
 
 
 def _usual(members: list[str], *, has_watchdog: bool) -> HaConfig:
-    """Only the number of the nodes matters here, and ha.cf would not take every name that a CIB takes."""
+    """Return the ha.cf settings that `crm cluster init` would write for this number of nodes.
+
+    Placeholder names are used, because ha.cf rejects some node names that the CIB allows.
+    """
     text = new_cluster.ha_cf("n0", [Interface("eth0", "192.0.2.1", 24, 1500)])
     text += (
         "".join(f"node n{number}\n" for number in range(1, len(members))) + "watchdog /dev/watchdog\n" * has_watchdog

@@ -1,4 +1,4 @@
-"""What is played of somebody's cluster: the configuration without its past, the times, and what has to be left out."""
+"""Builds the drill's model of a user's cluster: its configuration, operation durations and simplifications."""
 
 from __future__ import annotations
 
@@ -29,19 +29,19 @@ from pengine.unpack import unpack
 from pengine.vocabulary import PRIMITIVE
 
 PROMOTION_SCORE = 100
-"""Of each instance, where the status has none."""
+"""The promotion score of every instance if the CIB status has none."""
 _HANDS_OFF = {"maintenance-mode": False, "maintenance": False, "is-managed": True, "is-managed-default": True}
-"""What keeps the cluster from starting things, each with the value that does not."""
+"""The options that can disable resource management, each with the value that enables it."""
 _OF_ITS_PAST = ("dc-uuid", "have-quorum", "execution-date", "no-quorum-panic", "crm_feature_set")
 
 
 def configured_name(resource: str) -> str:
-    """Of what an executor knows by this name."""
+    """Return the configured id of a resource, without its instance number or container."""
     return base_name(inner_name(resource)[0])
 
 
 class ClusterModel:
-    """The same for all seeds. Raises NothingToPlay, CibError."""
+    """The description of a user's cluster that all seeds share. Raises `NothingToPlay` or `CibError`."""
 
     def __init__(self, request: Request) -> None:
         self.now = request.now
@@ -72,22 +72,22 @@ class ClusterModel:
         self._components = Components(cluster.state)
         every = (each for each in cluster.by_id.values() if each.kind == PRIMITIVE and not each.removed)
         self.primitives = {each.base_id: each for each in every if not (each.is_fence_device or each.is_connection)}
-        """Of a clone: one instance for all."""
+        """The primitives by id. One instance represents each cloned primitive."""
         if not self.primitives:
             raise NothingToPlay("the configuration has no resources but for fencing and connections")
         self.in_standby = {node.name for node in cluster.nodes if node.standby}
         self.devices = {each.id: each for each in devices_of(document, concurrent=True).devices}
         self.unjudged: set[str] = set()
-        """Primitives whose places depend on what is not played."""
+        """The primitives whose placement depends on node attributes that are not simulated."""
         configured = [each for each in configuration.resources(document) if each.id in self.primitives]
         self._speak_for_agents(root, cluster, configured)
         self.needs: dict[str, list[Need]] = {}
-        """By the names of both."""
+        """The inferred dependencies, each listed under both of its resources."""
         for need in needs_of([each for each in configured if not _is_in_a_bundle(self.primitives[each.id])]):
             self.needs.setdefault(need.user, []).append(need)
             self.needs.setdefault(need.base, []).append(need)
         self._on_fail: dict[str, set[str]] = {}
-        """What meta attributes of operations say, by resource; the defaults have no name."""
+        """The on-fail values in operation meta attributes, by resource. The defaults have the empty key."""
         for pair in root.iterfind("configuration//nvpair[@name='on-fail']"):
             self._on_fail.setdefault("".join(_concerned(pair)), set()).add(pair.get("value", ""))
         self.content = _without_past(root)
@@ -95,27 +95,27 @@ class ClusterModel:
         self.left_out += [*self._not_as_it_is(root), *unplayed_settings(request, scenario)]
 
     def read(self, document: Document) -> Cluster:
-        """As the policy engine does."""
+        """Unpack a CIB into the scheduler's cluster model."""
         return read_cluster(unpack(document, zone_here(), as_run=True), self.now)
 
     def took_ms(self, name: str, node: str, task: str) -> int | None:
-        """How long an operation took last on that node, else on the slowest; None where it was never seen."""
+        """Return an operation's last duration on the node, otherwise on the slowest node, or None if it never ran."""
         return self._times.get((name, node, task), self._longest.get((name, task)))
 
     def on_fail(self, name: str) -> set[str]:
-        """All that its operations and the defaults say."""
+        """Return all on-fail values that the resource's operations and the operation defaults set."""
         operations = self.primitives[name].definition.operations
         own = {each.attributes.get("on-fail", "") for each in operations} | self._on_fail.get(name, set())
         return own | self._on_fail.get("", set())
 
     def tied_to(self, name: str) -> str:
-        """One name for all resources that constraints tie together."""
+        """Return a name that is shared by all resources that constraints connect to this one."""
         part = self.primitives.get(name)
         component = self._components.of(part.outermost().id if part is not None else name)
         return component.name if component is not None else name
 
     def _manage_everything(self, root: Element) -> None:
-        """Machines that begin empty would stay so."""
+        """Turn off maintenance mode and manage all resources. Otherwise the simulated nodes would never start them."""
         pairs = [each for each in root.iterfind("configuration//nvpair") if each.get("name") in _HANDS_OFF]
         pairs = [each for each in pairs if not _is_parameter(each)]
         usual = {each: _HANDS_OFF[each.get("name", "")] for each in pairs}
@@ -135,7 +135,7 @@ class ClusterModel:
                 parent.remove(each)
 
     def _speak_for_agents(self, root: Element, cluster: Cluster, all_: list[configuration.ConfiguredResource]) -> None:
-        """What agents would say of nodes is configured: that each replica is in step, and each network is reached."""
+        """Configure the node attributes that agents would set if all replicas were in sync and all networks were up."""
         known = dict(_of_sound_networks(all_))
         for name, part in self.primitives.items():
             if part.top().settings.promotable:
@@ -187,7 +187,7 @@ def _is_parameter(pair: Element) -> bool:
 
 
 def _follows_a_role(attribute: str) -> bool:
-    """Permanent attributes that the agents of pgsql and SAP HANA write."""
+    """Return whether the attribute is a permanent one that the pgsql or SAP HANA agents update."""
     return attribute.endswith("-data-status") or attribute.startswith(("hana_", "lpa_"))
 
 
@@ -208,14 +208,14 @@ def _of_sound_networks(resources: list[configuration.ConfiguredResource]) -> Ite
 
 
 def _attributes_read(root: Element) -> Iterator[tuple[str, Element]]:
-    """The node attributes that rules and colocations read, each with who does."""
+    """Yield each node attribute that a rule or colocation uses, with the element that uses it."""
     for element in root.iterfind("configuration//*"):
         names = (element.get("attribute") if element.tag == "expression" else None, element.get("score-attribute"))
         yield from ((name, element) for name in (*names, element.get("node-attribute")) if name)
 
 
 def _concerned(reader: Element) -> list[str]:
-    """The resources that an element is about; none where it may be about any."""
+    """Return the resources to which an element applies, or an empty list if it may apply to any resource."""
     for each in (reader, *reader.iterancestors()):
         if each.tag in ("primitive", "group", "clone", "bundle"):
             return [each.get("id", "")]
@@ -225,7 +225,7 @@ def _concerned(reader: Element) -> list[str]:
 
 
 def _node(root: Element, name: str, kind: str) -> Element:
-    """The entry of a node, which is made where there is none."""
+    """Return a node's element in the configuration, creating it if necessary."""
     section = root.find("configuration/nodes")
     assert section is not None
     found = next((each for each in section.iterchildren("node") if each.get("uname") == name), None)

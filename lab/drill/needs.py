@@ -1,6 +1,7 @@
-"""Which resources can't do without another one on their node, as far as their parameters tell.
+"""Infers dependencies between resources on the same node from their parameters.
 
-The cluster knows only what constraints say. An agent finds out when it is too late, and often only now and then.
+The cluster knows only the dependencies that constraints declare. A missing constraint causes agent failures that are
+often intermittent.
 """
 
 from __future__ import annotations
@@ -15,17 +16,17 @@ _VOLUME_GROUPS = {"LVM-activate": "vgname", "LVM": "volgrpname"}
 
 
 class Need(NamedTuple):
-    """`user` needs `base`."""
+    """A dependency of the resource `user` on the resource `base`."""
 
     user: str
     base: str
     promoted: bool
-    """In that role."""
+    """Whether `base` must be promoted."""
     why: str
 
 
 def needs_of(resources: Sequence[ConfiguredResource]) -> list[Need]:
-    """Paths need what is mounted above them; a file system needs its volume group, or DRBD."""
+    """Return the dependencies of paths on mounted file systems, and of file systems on volume groups or DRBD."""
     mounts: dict[PurePosixPath, list[str]] = {}
     for each in resources:
         if each.type == "Filesystem" and (directory := _path(each.parameters.get("directory", ""))) is not None:
@@ -55,7 +56,7 @@ def _on_disks(user: ConfiguredResource, disks: list[ConfiguredResource]) -> Iter
     for base in disks if device else ():
         if base.type == "drbd":
             by_name = f"{device}/".startswith(f"/dev/drbd/by-res/{base.parameters.get('drbd_resource')}/")
-            # Which resource has which number stands in DRBD's own files.
+            # Only DRBD's own configuration maps device numbers to resources.
             is_meant = by_name or (len(replicated) == 1 and device.removeprefix("/dev/drbd").isdigit())
         else:
             group = base.parameters.get(_VOLUME_GROUPS[base.type], "")

@@ -1,8 +1,8 @@
-"""What a seed means: the cluster starts, and goes through some episodes; and what is wrong when it has come to rest.
+"""Runs one seed of a random drill and reports the problems that remain once the cluster is stable.
 
-An episode begins at rest with one fault. In some the machines are busy, in some a second fault comes amid the recovery,
-or the first one ends amid it. Then all faults end, and everything has to come back by itself. Before the next episode
-somebody cleans up.
+A seed starts the cluster and runs several episodes. Each episode injects one fault into a stable cluster. In some
+episodes the nodes are busy, a second fault occurs during the recovery, or the first fault ends early. All faults are
+then repaired, and every service must recover without help. Failures are cleaned up before the next episode.
 """
 
 from __future__ import annotations
@@ -33,44 +33,47 @@ from pengine.vocabulary import CLONE
 EPISODES = 3
 LOOK_MS = 500
 QUIET_MS = 5_000
-"""Beside the times of ha.cf: so long nothing may happen in a cluster that rests."""
+"""How long a cluster must be inactive to be considered stable, in addition to the timeouts in ha.cf."""
 PATIENCE_MS = 600_000
-"""So long a service may be down while nothing is done about it, beside the times that are configured."""
+"""How long a service may be down without any recovery action, in addition to the configured timeouts."""
 EXPIRY_AWAITED_MS = 3_600_000
 PLACES_TOLD = 12
 _OF_THE_FAULT = frozenset({"no-usable-node", "offline", "standby", "shutdown", "unclean", "unclean-fenced", "absent"})
 _FAILURES = frozenset({"migration-threshold", "failed-there"})
 _OF_SPARE_INSTANCES = ("clone-max", "clone-surplus", "clone-taken")
-"""All three are kinds of the policy engine's reasons."""
+"""These three collections contain kinds of placement reasons from the scheduler."""
 
 
 def play_seed(model: ClusterModel, seed: int, *, whole: bool = False) -> Played:
-    """`whole`: with all that happened."""
+    """Simulate one seed. With `whole`, the result includes the complete timeline of every episode."""
     cluster = (DrilledCluster if model.scenario.corosync is None else DrilledOnCorosync)(model, seed)
     course = _Course(cluster, seed)
     try:
         course.play()
     except Exception as error:
-        # A defect of a core ends its daemon; here it ends the seed, and has to be told with it.
+        # An exception in a core would crash its daemon. Here it ends the seed and is reported as a finding.
         text = f"Pacekeeper or its simulator has failed, not the configuration: {type(error).__name__}: {error}"
         cluster.is_spoilt = False
         cause = f"{type(error).__name__} {getattr(error, 'number', '')}"
         cluster.find("defect", cause, "", text, "please report it, with the seed and 'crm report'")
-    # What a timeout leads to comes after it.
+    # A timeout is reported in advance, so extend its timeline to show the consequences.
     findings = (replace(e, chain=cluster.chain_of(e.subject)) if e.kind == "timeout" else e for e in cluster.findings)
     chains = tuple(map(tuple, cluster.chains)) if whole else ()
     return Played(seed, cluster.world.now, tuple(course.kinds), tuple(findings), course.absent, chains)
 
 
 class _Course:
-    """Of one seed. Faults are drawn apart from all delays, so that other times leave a seed its faults."""
+    """The run of one drill seed.
+
+    Faults and delays use separate random generators, so a seed keeps its faults when durations change.
+    """
 
     def __init__(self, cluster: DrilledCluster, seed: int) -> None:
         self._cluster, self._model, self._world, self._seed = cluster, cluster.model, cluster.world, seed
         self.kinds: list[str] = []
         self.absent: dict[str, str] = {}
         self._services: list[Service] = []
-        """Those that came up before any fault."""
+        """The services that started before the first fault."""
         scenario, options = cluster.scenario, cluster.model.options
         self._quiet_ms = QUIET_MS + scenario.deadtime_ms + scenario.stop_grace_ms + options.transition_delay_ms
         self._quiet_ms += scenario.corosync.device_ms if scenario.corosync is not None else 0
@@ -79,14 +82,14 @@ class _Course:
         self._patience_ms += min(expiry_ms, EXPIRY_AWAITED_MS)
 
     def play(self) -> None:
-        """Until something is found after which the cluster is not what it was."""
+        """Run the episodes, stopping early if a finding leaves the cluster damaged."""
         self._start()
         kinds = kinds_for(self._model)
         for number in range(EPISODES):
             if self._cluster.is_spoilt or not self._services:
                 break
             rng = random.Random(f"episode {number} of {self._seed}")
-            # Seeds that follow each other go through all kinds, each by itself, before chance repeats any.
+            # The first episodes of consecutive seeds cycle through all fault kinds, so that each is tried alone.
             self._episode(
                 rng, kinds, rng.choice(kinds) if number else kinds[self._seed % len(kinds)], is_plain=not number
             )
@@ -153,7 +156,7 @@ class _Course:
             faults.end_standby()
         self._rest(max(0, cluster.began + fault.noticed_ms - self._world.now))
         self._judge("although all faults have ended")
-        # A played quorum device may take its vote away for a moment, which is not the configuration's doing.
+        # The simulated quorum device may withdraw its vote briefly. The configuration is not to blame for that.
         if is_alone and fault.node and cluster.without_quorum <= {fault.node}:
             self._judge_restarts(cluster.deeds[before:], fault.node)
         if not cluster.is_spoilt and self._has_failures():
@@ -162,7 +165,7 @@ class _Course:
             self._rest()
             self._judge("although all faults have ended, and were cleaned up")
 
-    # -- waiting ---------------------------------------------------------------------------------------------------
+    # Waiting
 
     def _run(self, duration_ms: int) -> None:
         end = self._world.now + duration_ms
@@ -170,7 +173,7 @@ class _Course:
             self._world.run(min(end, self._world.now + LOOK_MS))
 
     def _rest(self, at_least_ms: int = 0, *, is_patient: bool = True) -> None:
-        """Until nothing happens any more. `is_patient`: while a service is down, until that is for good."""
+        """Run until the cluster is stable. With `is_patient`, wait much longer while a service is still down."""
         cluster, world = self._cluster, self._world
         self._run(at_least_ms)
         cluster.stirred_at = max(cluster.stirred_at, world.now - self._quiet_ms // 2)
@@ -188,7 +191,7 @@ class _Course:
         return bool(self._cluster.devices.at_work) or any(run.operation.action in DEEDS for run in runs)
 
     def _waits(self) -> bool:
-        """Whether there is something to wait for: a boot, a DC that is not done, a service."""
+        """Return whether a node is still booting, the DC is still busy, or a service is still down."""
         cluster = self._cluster
         if cluster.is_spoilt:
             return False
@@ -198,11 +201,11 @@ class _Course:
         state = dc.controller_state() if (dc := self._dc()) is not None else None
         if state is None or not state.idle or any(self._missing(each) for each in self._judged()):
             return True
-        # One that has booted and hears nobody shows only after initdead whether it leaves the others alone.
+        # A node that boots in isolation may still disturb its peers when initdead expires.
         since = self._world.now - cluster.scenario.initdead_ms - self._quiet_ms
         return any(cluster.booted_at.get(name, since) > since for name in cluster.machines.keys() - state.members)
 
-    # -- what is true ----------------------------------------------------------------------------------------------
+    # The actual state of the cluster
 
     def _judged(self) -> Iterator[Service]:
         unjudged = self._model.unjudged
@@ -229,7 +232,7 @@ class _Course:
             self._cluster.tell_event(f"{service.name} {role} on {some(self._places(part)) or 'no node'}", part.name)
 
     def _dc(self) -> SimulatedMachine | None:
-        """Of several, that with quorum and most members."""
+        """Return the DC. If there are several, prefer the DC with quorum, then the DC with the most members."""
         states = ((each, each.controller_state()) for each in self._cluster.machines.values() if not each.paused)
         acting = [(s.quorate, len(s.members), each.name) for each, s in states if s is not None and s.dc == each.name]
         return self._cluster.machines[max(acting)[2]] if acting else None
@@ -246,7 +249,7 @@ class _Course:
         root = dc.controller.core.document.root if dc is not None and dc.controller is not None else None
         return root is not None and bool(root.xpath("status//nvpair[starts-with(@name, 'fail-count-')]"))
 
-    # -- findings --------------------------------------------------------------------------------------------------
+    # Findings
 
     def _judge(self, when: str) -> None:
         cluster = self._cluster
@@ -265,7 +268,7 @@ class _Course:
         cluster.is_spoilt = True
 
     def _why_down(self, part: ServicePart, outcome: Outcome | None) -> tuple[str, str, list[str]]:
-        """The cause, that in words, and what mends it."""
+        """Return the cause code, the explanation and the advice for a resource that stays down."""
         if outcome is None:
             return "no DC", "no node acts as DC", []
         decided = outcome.cluster
@@ -294,7 +297,10 @@ class _Course:
         return "unknown", f"{part.name} has a place, but something that its start waits for is not done", []
 
     def _mends(self, view: PartView) -> list[str]:
-        """Of the configuration: a cleanup helps once."""
+        """Return configuration changes that would prevent the outage.
+
+        A cleanup is omitted because it helps only once.
+        """
         kinds = {each.kind for each in view.causes}
         if "stop-failure" in kinds or "blocked" in kinds:
             return [] if self._cluster.scenario.fencing else ["fencing: 'crm cluster fence-setup'"]
@@ -315,7 +321,9 @@ class _Course:
         cluster.is_spoilt = True
 
     def _judge_restarts(self, deeds: list[Deed], back: str) -> None:
-        """A node that comes back may draw services to it. Where it draws none, nothing has a reason to stop."""
+        """Report resources that restarted in place when the node `back` rejoined, although no related
+        resource moved.
+        """
         undone = {"stop": "start", "demote": "promote", "migrate_to": ""}
         falls = [(place, deed) for place, deed in enumerate(deeds) if deed.task in undone and deed.node != back]
         moved = {
