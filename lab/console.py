@@ -37,7 +37,7 @@ def address(opening: Call, serving: Callable[[], Call]) -> str:
     deadline = time.monotonic() + START_S
     while not (found := way_in(opening)):
         if time.monotonic() > deadline:
-            raise LabError(f"the console has not started within {START_S:g} s")
+            raise LabError(f"the console did not start within {START_S:g} s")
         time.sleep(_POLL_S)
     return found
 
@@ -83,7 +83,7 @@ def _start(call: Call, *descriptors: int) -> None:
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
         )  # fmt: skip
     except OSError as error:
-        raise LabError(f"the console can't be started: {error}") from error
+        raise LabError(f"cannot start the console: {error}") from error
 
 
 def way_in(opening: Call) -> str:

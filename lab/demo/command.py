@@ -54,22 +54,30 @@ def main(interrupts: Interrupts) -> int:
 def _console(stage: DemoSite) -> str:
     """Return instructions for opening the web console, or the reason why it is unavailable."""
     if not is_installed():
-        return "For its web console: pip install 'pacekeeper[console]'\n"
+        return "To use the web console, run: pip install 'pacekeeper[console]'\n"
     try:
         found = stage.console(stage.nodes[0])
     except LabError as error:
-        return f"Its web console does not answer: {error}\n"
+        return f"The web console is not responding: {error}\n"
     return (
-        "\nIts web console, for a browser on this machine. The address lets you in within a minute;\n"
-        f"./run lab console node1 prints another one:\n  {found}\n"
+        "\nTo use the web console, open this URL in a browser on this machine within one minute.\nFor a "
+        f"new URL, run './run lab console node1'.\n  {found}\n"
     )
 
 
 def _options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="./run demo", description="A cluster on this machine: failover and failback.")
-    parser.add_argument("--json", action="store_true", help="print one JSON object and nothing else")
-    parser.add_argument("--keep", action="store_true", help="leave the cluster running, for ./run lab")
-    parser.add_argument("--loopback", action="store_true", help="play on loopback addresses even as root")
+    parser = argparse.ArgumentParser(
+        prog="./run demo", description="Demonstrate failover and failback with a two-node cluster on this machine."
+    )
+    parser.add_argument(
+        "--json", action="store_true", help="print the results as one JSON object, without progress messages"
+    )
+    parser.add_argument(
+        "--keep", action="store_true", help="leave the cluster running afterwards; manage it with './run lab'"
+    )
+    parser.add_argument(
+        "--loopback", action="store_true", help="use loopback addresses even if network namespaces are available"
+    )
     parser.add_argument("--example", type=lambda text: Path(text).resolve(), required=True, help=argparse.SUPPRESS)
     return parser.parse_args()
 
@@ -89,13 +97,13 @@ def _interrupted() -> int:
 
 
 def _stage(options: argparse.Namespace, say: Callable[[str], None]) -> DemoSite:
-    reason = "as asked" if options.loopback else available()
+    reason = "requested with --loopback" if options.loopback else available()
     stage: DemoSite = LoopbackStage(options.example) if reason else NamespaceStage(options.example)
     if reason:
-        why = reason if options.loopback else f"no network namespaces: {reason}"
-        say(f"Playing on loopback addresses ({why}).")
+        why = reason if options.loopback else f"network namespaces are unavailable: {reason}"
+        say(f"Running on loopback addresses ({why}).")
     if stage.left_out:
-        say("What this leaves out:")
+        say("Limitations of this setup:")
         for line in stage.left_out:
             say(f"  - {line}")
     return stage
@@ -126,8 +134,8 @@ def as_text(story: Demo) -> str:
         f"{_ms(move.declared_dead_ms):>16}{_ms(move.vip_ms):>10}{_ms(move.started_ms):>10}"
         for move in story.moves
     ]
-    parts.append("\noutage: as a client saw it that opens a new connection every 20 ms;")
-    parts.append("the other times count from the cause.")
+    parts.append("\nThe outage is measured by a client that opens a new connection every 20 ms.")
+    parts.append("The other times are measured from the event in the first column.")
     return "\n".join(parts) + "\n"
 
 

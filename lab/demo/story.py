@@ -86,7 +86,7 @@ def play(stage: DemoSite, say: Callable[[str], None], check: Callable[[], None] 
         begun = observer.wait("the service runs", _all_on(first), 0, START_S)
         _wait_answering(probe, begun.at, check)
         moments = [_moment(stage, f"running on {short(first)}", second, begun)]
-        say(f"The service answers from {short(first)}. Cutting the power of {short(first)} …")
+        say(f"The service is running on {short(first)}. Cutting the power of {short(first)} …")
 
         resources = set(begun.placements)
         cause = boottime_ms()
@@ -96,8 +96,8 @@ def play(stage: DemoSite, say: Callable[[str], None], check: Callable[[], None] 
         moments.append(_moment(stage, f"taken over by {short(second)}", second, taken))
         takeover = _move("node1 killed", first, second, cause, taken, probe, observer, dead=first)
         say(
-            f"{short(second)} has taken over: the client waited {takeover.outage_ms} ms. "
-            f"Starting {short(first)} again …"
+            f"Failover to {short(second)} completed with {takeover.outage_ms} ms of downtime. Restarting "
+            f"{short(first)} …"
         )
 
         cause = boottime_ms()
@@ -106,7 +106,7 @@ def play(stage: DemoSite, say: Callable[[str], None], check: Callable[[], None] 
         _wait_answering(probe, returned.at, check)
         moments.append(_moment(stage, f"back on {short(first)}", second, returned))
         failback = _move("node1 returned", second, first, cause, returned, probe, observer, dead=None)
-        say(f"{short(first)} has its services back: the client waited {failback.outage_ms} ms.")
+        say(f"Failback to {short(first)} completed with {failback.outage_ms} ms of downtime.")
         return Demo((takeover, failback), tuple(moments))
     finally:
         observer.close()
@@ -133,7 +133,7 @@ def _wait_answering(probe: Recording, since: int, check: Callable[[], None]) -> 
     while not probe.answering("page", since):
         check()
         if time.monotonic() > deadline:
-            raise TimeoutError("the page does not answer although the resources are started")
+            raise TimeoutError("the resources are started, but the web server is not responding")
         time.sleep(0.02)
     time.sleep(SETTLE_MS / 1000)
 

@@ -26,7 +26,7 @@ def answers(request: Request) -> Iterator[Answer]:
     try:
         model = ClusterModel(request)
     except (NothingToPlay, CibError) as error:
-        yield Unplayable(f"this can't be played: {error}")
+        yield Unplayable(f"cannot simulate this cluster: {error}")
         return
     yield Model(tuple(model.played), tuple(model.left_out))
     lasted_ms = in_vain = 0

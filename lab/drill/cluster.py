@@ -40,7 +40,7 @@ REPEATED_MAX = 20
 FENCED_MAX = 5
 DEEDS = {
     "start": "starts", "stop": "stops", "promote": "promotes", "demote": "demotes",
-    "migrate_to": "sends away", "migrate_from": "takes over",
+    "migrate_to": "begins to migrate", "migrate_from": "completes the migration of",
 }  # fmt: skip
 _TOLD = frozenset({
     "peer.lost", "fence.ordered", "fence.attempt_failed", "fence.own_reset", "fence.failed", "self-stop.begin",
@@ -48,7 +48,7 @@ _TOLD = frozenset({
 })  # fmt: skip
 """The log events that are included in a finding's timeline."""
 _STIRRING = frozenset({"view.installed", "dc.elected", "remote.joined"})
-_FENCING = "fencing: 'crm cluster fence-setup'"
+_FENCING = "set up fencing with 'crm cluster fence-setup'"
 
 
 class Deed(NamedTuple):
@@ -219,7 +219,7 @@ class DrilledCluster(SimulatedCluster):
             self._stop_failed.add((node, name))
             self.too_slow(name, f"the {task} of {name}", took_ms, operation.timeout_ms, task)
         if self._counted(task, operation.resource, node) > REPEATED_MAX:
-            self._is_restless(name, f"{node} {DEEDS[task]} {name} again and again", about=name)
+            self._is_restless(name, f"{node} {DEEDS[task]} {name} repeatedly", about=name)
         if fails:
             self.to_fail.remove((task, name))
             self._stop_failed.add((node, name))
@@ -230,22 +230,24 @@ class DrilledCluster(SimulatedCluster):
         when = (
             "on a busy machine"
             if self.is_busy
-            else "when it takes a little longer"
+            else "if it takes slightly longer than last time"
             if took_ms < timeout_ms
             else "always"
         )
-        then = {"stop": "; a node on which a stop fails is fenced" * self.scenario.fencing}.get(task, "")
-        ended = f"{what} has not ended after {_time(timeout_ms)}, and counts as failed"
+        then = {"stop": "; a failed stop causes the node to be fenced" * self.scenario.fencing}.get(task, "")
+        ended = f"{what} times out after {_time(timeout_ms)}"
         self.world.after(timeout_ms, lambda: self.tell_event(ended, name if task else ""))
         enough = f"{-(-took_ms * 3 // 10_000) * 10}s"
-        mend = f"'op {task} timeout={enough}' for {name}" if task else f"pcmk_reboot_timeout={enough} for {name}"
-        text = f"{what} runs out of time {when}: it took {_time(took_ms)}, and may take {_time(timeout_ms)}{then}"
+        mend = (
+            (f"set 'op {task} timeout={enough}' for {name}") if task else f"set pcmk_reboot_timeout={enough} for {name}"
+        )
+        text = f"{what} times out {when}: it last took {_time(took_ms)}, and its timeout is {_time(timeout_ms)}{then}"
         self.find("timeout", f"{name} {task}", name, text, mend, about=name if task else "")
         self.is_spoilt = True
 
     def _is_restless(self, subject: str, text: str, about: str = "") -> None:
         self.find(
-            "restless", self.model.tied_to(about), subject, f"the cluster does not come to rest: {text}", about=about
+            "restless", self.model.tied_to(about), subject, f"the cluster does not stabilise: {text}", about=about
         )
         self.is_spoilt = self.is_restless = True
 
@@ -263,33 +265,41 @@ class DrilledCluster(SimulatedCluster):
         if is_twice and holders:
             cause, why, mend = self._why_twice(name, holders[0])
             role = "is promoted" if operation.action == "promote" else "runs"
-            text = f"{name} {role} on {holders[0].name} and {here.name} at once: {why}"
+            text = f"{name} {role} on {holders[0].name} and {here.name} at the same time: {why}"
             self.find("twice", cause, name, text, *filter(None, [mend]), about=name)
 
     def _why_twice(self, name: str, other: SimulatedMachine) -> tuple[str, str, str]:
         """Return the cause code, the explanation and the advice for a resource that is active on two nodes."""
         if (other.name, name) in self._stop_failed:
-            return "stop", "its stop has failed, and on-fail lets the cluster go on", "no on-fail for its stop"
+            return (
+                "stop",
+                "its stop failed, and its on-fail setting lets the cluster continue",
+                (f"remove on-fail from the stop operation of {name}"),
+            )
         if not self.scenario.fencing:
             is_stopping = any(
                 each.operation.action in ("stop", "demote") for each in other.resources.executions.values()
             )
             if is_stopping and not other.paused and self.scenario.stop_grace_ms:
-                why = f"{other.name} has not stopped everything within stop-grace, {_time(self.scenario.stop_grace_ms)}"
-                return "stop-grace", why, f"a stop-grace in ha.cf that is longer than all stops together; or {_FENCING}"
-            return "no fencing", f"without fencing nothing makes sure that {other.name} has stopped it", _FENCING
+                why = (
+                    f"{other.name} did not stop all resources within stop-grace ({_time(self.scenario.stop_grace_ms)})"
+                )
+                return (
+                    "stop-grace",
+                    why,
+                    (f"set stop-grace in ha.cf to more than the total stop time of all resources, or {_FENCING}"),
+                )
+            return "no fencing", f"fencing is disabled, so nothing ensures that {other.name} has stopped it", _FENCING
         part = self.model.primitives[name]
         if not part.needs_fencing:
-            why = (
-                f"with requires={part.meta.get('requires', 'quorum')} it does not wait for the fencing of {other.name}"
-            )
-            return "requires", why, f"'crm resource meta {name} set requires fencing'"
+            why = f"with requires={part.meta.get('requires', 'quorum')}, it starts before {other.name} is fenced"
+            return "requires", why, f"run 'crm resource meta {name} set requires fencing'"
         if idle := [each.id for each in self.model.devices.values() if each.agent in SWITCH_NOTHING]:
-            return "device", f"{idle[0]} confirms a fencing, and switches nothing", _FENCING
+            return "device", f"the fence device {idle[0]} reports success without powering off the node", _FENCING
         if not self.model.options.startup_fencing:
-            why = f"with startup-fencing=false {other.name}, which was not seen, is taken for off"
-            return "startup-fencing", why, "'crm configure property startup-fencing=true'"
-        return "unfenced", f"{other.name} was not fenced before", ""
+            why = f"with startup-fencing=false, the cluster assumes that the unseen node {other.name} is down"
+            return "startup-fencing", why, "run 'crm configure property startup-fencing=true'"
+        return "unfenced", f"{other.name} was not fenced first", ""
 
     def _look_at(self, need: Need, machine: SimulatedMachine, name: str, task: str) -> None:
         """Report a finding if an operation violates the order that a dependency between two resources requires."""
@@ -304,14 +314,14 @@ class DrilledCluster(SimulatedCluster):
         ):
             text = f"{need.user} is started on {machine.name} before {base} there"
         elif (name, task) == (need.base, fall) and is_used and need.base in running:
-            text = f"{machine.name} {DEEDS[fall]} {need.base} under {need.user}, which still runs"
+            text = f"{machine.name} {DEEDS[fall]} {need.base} while {need.user} is still running"
         else:
             return
         first, then = (self._ordered_as(each) for each in (need.base, need.user))
         first += f":promote {then}:start" if need.promoted else f" {then}"
-        mend = f"'crm configure order {need.base}-before-{need.user} Mandatory: {first}'"
+        mend = f"run 'crm configure order {need.base}-before-{need.user} Mandatory: {first}'"
         if self.model.primitives[need.base].parent is self.model.primitives[need.user].parent is not None:
-            mend = f"{need.base} before {need.user} in their group"
+            mend = f"put {need.base} before {need.user} in their group"
         self.find("order", f"{need.user} {need.base}", need.user, f"{text}, but {need.why}", mend, about=need.user)
 
     def _ordered_as(self, name: str) -> str:
@@ -323,25 +333,28 @@ class DrilledCluster(SimulatedCluster):
 
     def fenced(self, target: SimulatedMachine, by: SimulatedMachine, device: Device) -> None:
         """Record that a device is powering off `target`, and check for fence races and fencing loops."""
-        self.tell_event(f"{device.id} switches {target.name} off, for {by.name}")
+        self.tell_event(f"{device.id} powers off {target.name} at the request of {by.name}")
         self.stirred_at = self.world.now
         if not target.powered:
             return
         self._fenced_by[target.name] = by.name, target.boots
         if not by.powered and self._fenced_by.get(by.name) == (target.name, by.boots):
             first, second = sorted((by.name, target.name))
-            text = f"{first} and {second} have each other fenced at the same moment, and both are off"
-            mend = f"a delay for one of them that is longer than the device takes: pcmk_delay_base='{first}:15s'"
+            text = f"{first} and {second} fence each other at the same time (fence race), and both are powered off"
+            mend = (
+                "delay the fencing of one node for longer than the device needs, for example with "
+                f"pcmk_delay_base='{first}:15s'"
+            )
             if len(self.machines) > 2 and self.scenario.no_quorum_policy == "ignore":
-                mend = "let only a majority fence: 'crm configure property no-quorum-policy=stop'"
+                mend = "allow only a partition with quorum to fence: run 'crm configure property no-quorum-policy=stop'"
             self.find("both fenced", "", first, text, mend)
             self.is_spoilt = True
         if self._counted("fenced", target.name) > FENCED_MAX:
-            self._is_restless(target.name, f"{target.name} is fenced again and again")
+            self._is_restless(target.name, f"{target.name} is fenced repeatedly")
 
     def trusts_reset(self, name: str, life: int) -> None:
         """Record that the cluster assumes a node's watchdog has reset it."""
-        self.tell_event(f"{name} counts as reset by its watchdog")
+        self.tell_event(f"{name} is assumed to have been reset by its watchdog")
         self.stirred_at = self.world.now
 
 

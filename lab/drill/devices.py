@@ -69,16 +69,16 @@ class Devices(Power):
         elif device.only_listens:
             answer(
                 1,
-                "no dump is being written",
+                "the node is not writing a crash dump",
                 (leading_integer(device.parameters.get("timeout")) or DUMP_AWAITED_S) * 1000,
             )
         elif device.agent in SWITCH_NOTHING:
             answer(0)
         elif device.agent in _ASK_THE_NODE and not self._answers(asking, target):
-            answer(1, f"{target.name} does not answer", FENCING_MS)
+            answer(1, f"{target.name} is not responding", FENCING_MS)
         elif self.failures_left > 0:
             self.failures_left -= 1
-            answer(1, "the device does not answer", FENCING_MS)
+            answer(1, "the fence device is not responding", FENCING_MS)
         else:
             self._act(asking, target, device, operation, done)
 

@@ -121,7 +121,7 @@ class Faults:
         """Cut a member's power. Its fence device keeps working."""
         machine = self._member()
         self._power_off(machine)
-        return Fault(f"{machine.name} loses its power", node=machine.name)
+        return Fault(f"{machine.name} loses power", node=machine.name)
 
     def failing_device(self) -> Fault:
         """Cut a member's power and make the first two fencing attempts fail."""
@@ -133,7 +133,7 @@ class Faults:
         """Cut the power of all nodes. They later boot in random order."""
         for machine in self._cluster.all_machines.values():
             self._power_off(machine)
-        return Fault("all machines lose their power", is_survived=False)
+        return Fault("all nodes lose power", is_survived=False)
 
     def hang(self) -> Fault:
         """Freeze a member and its guests. Their resources continue to run when they resume."""
@@ -148,7 +148,7 @@ class Faults:
         limit_ms = scenario.corosync.token_ms if scenario.corosync else scenario.deadtime_ms - scenario.keepalive_ms
         machine.pause()
         self._cluster.world.after(limit_ms // 2, machine.resume)
-        return Fault(f"{machine.name} stands still for {in_words(round(limit_ms / 2000, 1))}")
+        return Fault(f"{machine.name} stalls for {in_words(round(limit_ms / 2000, 1))}")
 
     def standby(self, name: str = "") -> Fault | None:
         """Put the named node, or a random member, in standby."""
@@ -164,7 +164,7 @@ class Faults:
         machine = self._member()
         machine.stop_messaging()
         is_survived = not self._cluster.model.options.shutdown_lock
-        return Fault(f"the cluster's software is stopped on {machine.name}", is_survived, machine.name)
+        return Fault(f"the cluster services are stopped on {machine.name}", is_survived, machine.name)
 
     def messaging_dies(self) -> Fault | None:
         """Kill a member's heartbeat daemon, as the OOM killer would."""
@@ -189,7 +189,7 @@ class Faults:
         """Cut the power of a remote node that is not a guest node."""
         name = self._remote()
         self._power_off(self._cluster.remotes[name])
-        return Fault(f"{name} loses its power")
+        return Fault(f"{name} loses power")
 
     def _remote(self) -> str:
         return self._rng.choice([name for name, each in self._cluster.remotes.items() if not each.launcher])
@@ -200,43 +200,43 @@ class Faults:
         """Disconnect all of a member's links at once."""
         name = self._member().name
         self._cut_off(name)
-        return Fault(f"{name} is cut off from the network")
+        return Fault(f"{name} is disconnected from the network")
 
     def remote_cut(self) -> Fault:
         """Disconnect a remote node from the network."""
         name = self._remote()
         self._cut_off(name)
-        return Fault(f"{name} is cut off from the network")
+        return Fault(f"{name} is disconnected from the network")
 
     def cut(self) -> Fault:
         """Block the traffic between two members. Both can still reach all other nodes."""
         first, second = sorted(self._rng.sample(self._scenario.nodes, 2))
         self._cut([first], [second])
-        return Fault(f"{first} and {second} do not hear each other")
+        return Fault(f"{first} and {second} cannot reach each other")
 
     def one_way_cut(self) -> Fault:
         """Block the traffic between two members in one direction, as a firewall rule might."""
         first, second = self._rng.sample(self._scenario.nodes, 2)
         self._cluster.network.cut(first, second)
-        return Fault(f"{second} does not hear {first}, which hears it")
+        return Fault(f"packets from {first} to {second} are dropped (one direction only)")
 
     def halves(self) -> Fault:
         """Split the cluster into two halves, which may leave both without quorum."""
         side = sorted(self._rng.sample(self._scenario.nodes, len(self._scenario.nodes) // 2))
         self._cut_off(*side)
-        return Fault(f"{', '.join(side)} are cut off from the others", is_survived=False)
+        return Fault(f"a network partition separates {', '.join(side)} from the other nodes", is_survived=False)
 
     def lost_packets(self) -> Fault:
         """Drop 2% of all packets, which a deadtime of at least three keepalive intervals tolerates."""
         self._cluster.network.weather = Weather(delay_ms=(0, 20), loss=0.02)
-        return Fault("the network loses 2 % of the packets")
+        return Fault("the network drops 2% of all packets")
 
     def third_party_away(self) -> Fault:
         """Make the arbiter, the ping addresses or the quorum device unreachable."""
         cluster = self._cluster
         self._cut([cluster.third_party], cluster.machines)
-        what = {"arbiter": "the arbiter", "ping": "the addresses of ping"}.get(self._scenario.third_party)
-        return Fault(f"no node reaches {what or 'the quorum device'}")
+        what = {"arbiter": "the arbiter", "ping": "the ping addresses"}.get(self._scenario.third_party)
+        return Fault(f"no node can reach {what or 'the quorum device'}")
 
     # Resource faults
 
@@ -248,7 +248,7 @@ class Faults:
         machine, resource = found
         name, interval_ms = configured_name(resource), _watched_every_ms(machine, resource)
         machine.resources.crash(resource)
-        return Fault(f"{name} dies on {machine.name}", unwatched="" if interval_ms else name, noticed_ms=interval_ms)
+        return Fault(f"{name} crashes on {machine.name}", unwatched="" if interval_ms else name, noticed_ms=interval_ms)
 
     def failed_start(self) -> Fault | None:
         """Crash a monitored resource and make its next start fail."""
@@ -261,7 +261,7 @@ class Faults:
             return None  # The two failures would ban the resource from two nodes.
         machine.resources.crash(resource)
         self._cluster.to_fail.add(("start", name))
-        return Fault(f"{name} dies on {machine.name}, and its next start fails", noticed_ms=interval_ms)
+        return Fault(f"{name} crashes on {machine.name}, and its next start fails", noticed_ms=interval_ms)
 
     def failed_stop(self) -> Fault | None:
         """Put a node in standby and make one of its resources fail to stop, which only fencing can resolve."""

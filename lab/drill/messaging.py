@@ -36,8 +36,8 @@ def scenario_of(request: Request, members: list[str], *, counts_on_watchdogs: bo
     source = "ha.cf" if ring is None else "corosync.conf"
     if config is None or not listed or (members and set(listed).isdisjoint(members)):
         if not members:
-            raise NothingToPlay("the configuration has no nodes; 'crm configure node NAME' adds one")
-        source = "no ha.cf of these nodes is here, so as 'crm cluster init' writes it"
+            raise NothingToPlay("the configuration has no nodes; add one with 'crm configure node NAME'")
+        source = "defaults of 'crm cluster init' (no ha.cf for these nodes was found)"
         config, ring, listed = _usual(members, has_watchdog=counts_on_watchdogs), None, ()
     nodes = tuple(sorted({*listed, *members}))
     scenario = Scenario(
@@ -88,7 +88,7 @@ def _own(request: Request, members: list[str]) -> HaConfig | None:
         return None
     read = parse_ha_cf(request.ha_cf, _PATH, local or next(iter(named), ""))
     if read.config is None:
-        raise NothingToPlay("ha.cf has errors; 'heartbeat check' names them")
+        raise NothingToPlay("ha.cf has errors; run 'heartbeat check' to list them")
     return read.config
 
 
@@ -103,7 +103,7 @@ def _usual(members: list[str], *, has_watchdog: bool) -> HaConfig:
     )
     config = parse_ha_cf(text.encode(), _PATH, "n0").config
     if config is None:
-        raise NothingToPlay(f"{len(members)} nodes are more than a cluster can have")
+        raise NothingToPlay(f"{len(members)} nodes exceed the maximum cluster size")
     return config
 
 

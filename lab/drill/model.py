@@ -74,7 +74,9 @@ class ClusterModel:
         self.primitives = {each.base_id: each for each in every if not (each.is_fence_device or each.is_connection)}
         """The primitives by id. One instance represents each cloned primitive."""
         if not self.primitives:
-            raise NothingToPlay("the configuration has no resources but for fencing and connections")
+            raise NothingToPlay(
+                "the configuration has no resources other than fence devices and remote node connections"
+            )
         self.in_standby = {node.name for node in cluster.nodes if node.standby}
         self.devices = {each.id: each for each in devices_of(document, concurrent=True).devices}
         self.unjudged: set[str] = set()
@@ -120,7 +122,7 @@ class ClusterModel:
         pairs = [each for each in pairs if not _is_parameter(each)]
         usual = {each: _HANDS_OFF[each.get("name", "")] for each in pairs}
         if changed := [each for each in pairs if boolean_or(each.get("value"), default=usual[each]) != usual[each]]:
-            self.left_out.append("maintenance and is-managed=false: everything is managed")
+            self.left_out.append("maintenance mode and is-managed=false: all resources are treated as managed")
         for each in changed:
             each.set("value", str(usual[each]).lower())
 
@@ -129,7 +131,7 @@ class ClusterModel:
         granted = {each.get("id", "") for each in states if boolean_or(each.get("granted"), default=False)}
         constraints = root.findall("configuration/constraints/rsc_ticket")
         if tickets := sorted({each.get("ticket", "") for each in constraints}):
-            self.left_out.append(f"other sites: the tickets {some(tickets)} stay granted or revoked, as they are")
+            self.left_out.append(f"other sites: the tickets {some(tickets)} keep their current state")
         for each in constraints:
             if each.get("ticket") in granted and (parent := each.getparent()) is not None:
                 parent.remove(each)
@@ -151,8 +153,8 @@ class ClusterModel:
                 self.unjudged.update(each for each in self.primitives if not tied or self.tied_to(each) in tied)
         if unknown:
             self.left_out.append(
-                f"what sets the node attributes {some(unknown)}: they stay as they are, so that it is no finding "
-                f"when {some(sorted(self.unjudged))} stays down"
+                f"changes to the node attributes {some(unknown)}: they keep their current values, so "
+                f"downtime of {some(sorted(self.unjudged))} is not reported"
             )
         for node in cluster.nodes:
             rows = (each for each in _in_status(root, node.name) if each.get("name") in unknown)
@@ -162,20 +164,22 @@ class ClusterModel:
 
     def _about_times(self) -> str:
         unseen = [name for name in self.primitives if (name, "start") not in self._longest]
-        seen = f"{len(self.primitives) - len(unseen)} of {len(self.primitives)} resources take as long as they did last"
-        return seen + (f"; about a second is taken for {some(unseen)}" if unseen else "")
+        seen = (
+            f"observed operation durations for {len(self.primitives) - len(unseen)} of {len(self.primitives)} resources"
+        )
+        return seen + (f"; about one second is assumed for {some(unseen)}" if unseen else "")
 
     def _not_as_it_is(self, root: Element) -> Iterator[str]:
         if names := [name for name, each in self.primitives.items() if each.top().settings.promotable]:
-            yield f"replication: each instance of {some(names)} is in step, and may be promoted"
+            yield f"replication: every instance of {some(names)} is assumed to be in sync and promotable"
         if names := [name for name, each in self.primitives.items() if each.type in ("ping", "pingd", "ethmonitor")]:
-            yield f"the networks that {some(names)} watches: they are always there"
+            yield f"failures of the networks monitored by {some(names)}"
         if names := [name for name, each in self.devices.items() if each.provides == "unfencing"]:
-            yield f"disks that are cut off: {some(names)} resets the node instead"
+            yield f"storage fencing: {some(names)} is treated as a device that resets the node"
         if root.find("configuration//date_expression") is not None:
-            yield "other days and hours: each seed begins at this minute, whatever rules say of later times"
+            yield "date rules at other times: every seed starts at the current time"
         if self.scenario.corosync is not None:
-            yield "Corosync itself, but a likeness of it: one vote for each node, consensus as by default"
+            yield "the real Corosync: a simplified model with one vote per node is used"
 
 
 def _is_in_a_bundle(primitive: Resource) -> bool:

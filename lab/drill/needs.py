@@ -47,7 +47,7 @@ def _on_mounts(user: ConfiguredResource, mounts: dict[PurePosixPath, list[str]])
         is_mounted_there = (user.type, name) == ("Filesystem", "directory")
         for above in path.parents if is_mounted_there else (path, *path.parents):
             for base in mounts.get(above, ()):
-                yield Need(user.id, base, False, f"its {name} is in {above}, which {base} mounts")
+                yield Need(user.id, base, False, f"its parameter {name} is a path under {above}, which {base} mounts")
 
 
 def _on_disks(user: ConfiguredResource, disks: list[ConfiguredResource]) -> Iterator[Need]:
@@ -64,4 +64,4 @@ def _on_disks(user: ConfiguredResource, disks: list[ConfiguredResource]) -> Iter
             is_meant = (mapped or device.startswith(f"/dev/{group}/")) and "lvname" not in base.parameters
             is_meant |= device == f"/dev/{group}/{base.parameters.get('lvname')}"
         if is_meant:
-            yield Need(user.id, base.id, base.type == "drbd", f"its device {device} comes from {base.id}")
+            yield Need(user.id, base.id, base.type == "drbd", f"its device {device} is provided by {base.id}")

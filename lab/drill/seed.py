@@ -52,10 +52,15 @@ def play_seed(model: ClusterModel, seed: int, *, whole: bool = False) -> Played:
         course.play()
     except Exception as error:
         # An exception in a core would crash its daemon. Here it ends the seed and is reported as a finding.
-        text = f"Pacekeeper or its simulator has failed, not the configuration: {type(error).__name__}: {error}"
+        text = (
+            "internal error in Pacekeeper or its simulator (not a configuration problem): "
+            f"{type(error).__name__}: {error}"
+        )
         cluster.is_spoilt = False
         cause = f"{type(error).__name__} {getattr(error, 'number', '')}"
-        cluster.find("defect", cause, "", text, "please report it, with the seed and 'crm report'")
+        cluster.find(
+            "defect", cause, "", text, "please report this bug, and include the seed and the output of 'crm report'"
+        )
     # A timeout is reported in advance, so extend its timeline to show the consequences.
     findings = (replace(e, chain=cluster.chain_of(e.subject)) if e.kind == "timeout" else e for e in cluster.findings)
     chains = tuple(map(tuple, cluster.chains)) if whole else ()
@@ -98,7 +103,7 @@ class _Course:
 
     def _start(self) -> None:
         cluster = self._cluster
-        cluster.tell_event("all machines are switched on")
+        cluster.tell_event("all nodes are powered on")
         cluster.arbiter.start()
         for machine in cluster.all_machines.values():
             self._world.after(self._world.rng.randint(0, 2_000), machine.power_on)
@@ -122,7 +127,7 @@ class _Course:
         soon_ms = rng.randint(0, rng.choice((1, 3)) * self._quiet_ms)
         if is_busy:
             cluster.is_busy = True
-            cluster.tell_event("the machines are busy: agents take up to twice as long")
+            cluster.tell_event("the nodes are under load: operations take up to twice as long")
         fault = faults.happen(kind)
         if fault is None:
             cluster.chains.pop()
@@ -147,7 +152,7 @@ class _Course:
     def _recover(self, faults: Faults, fault: Fault, *, is_alone: bool) -> None:
         cluster = self._cluster
         if faults.any_lasts:
-            cluster.tell_event("all faults end: machines are on, and online; the network works")
+            cluster.tell_event("all faults are repaired: every node is powered on and online, and the network works")
         before = len(cluster.deeds)
         cluster.without_quorum.clear()
         faults.end()
@@ -155,15 +160,15 @@ class _Course:
             self._rest(is_patient=False)
             faults.end_standby()
         self._rest(max(0, cluster.began + fault.noticed_ms - self._world.now))
-        self._judge("although all faults have ended")
+        self._judge("after all faults are repaired")
         # The simulated quorum device may withdraw its vote briefly. The configuration is not to blame for that.
         if is_alone and fault.node and cluster.without_quorum <= {fault.node}:
             self._judge_restarts(cluster.deeds[before:], fault.node)
         if not cluster.is_spoilt and self._has_failures():
-            cluster.tell_event("somebody cleans up")
+            cluster.tell_event("an administrator cleans up the failures")
             cluster.clients.cleanup()
             self._rest()
-            self._judge("although all faults have ended, and were cleaned up")
+            self._judge("after all faults are repaired and all failures are cleaned up")
 
     # Waiting
 
@@ -258,7 +263,7 @@ class _Course:
             return
         outcome = self._decision()
         cluster.tell_event(
-            f"nothing has been started for {in_words((self._world.now - cluster.stirred_at) // 60_000 * 60)}"
+            f"no resource has been started for {in_words((self._world.now - cluster.stirred_at) // 60_000 * 60)}"
         )
         for service, part in down:
             cause, why, mends = self._why_down(part, outcome)
@@ -270,17 +275,17 @@ class _Course:
     def _why_down(self, part: ServicePart, outcome: Outcome | None) -> tuple[str, str, list[str]]:
         """Return the cause code, the explanation and the advice for a resource that stays down."""
         if outcome is None:
-            return "no DC", "no node acts as DC", []
+            return "no DC", "the cluster has no DC", []
         decided = outcome.cluster
         if not decided.quorate and decided.quorum_policy != "ignore":
             ring = self._cluster.scenario.corosync
             is_bare = ring is not None and len(ring.node_ids) == 2 and not (ring.two_node or ring.device_votes)
-            mends = ["'two_node: 1' in corosync.conf, or a quorum device"] * is_bare
-            return "quorum", "no part of the cluster has quorum", mends
+            mends = ["set 'two_node: 1' in corosync.conf, or add a quorum device"] * is_bare
+            return "quorum", "no partition has quorum", mends
         unclean = [node.name for node in decided.nodes if node.unclean and not node.is_guest]
         if unclean and decided.options.fencing_enabled:
-            mend = f"a fencing device that can switch {some(unclean)} off: 'crm cluster fence-setup'"
-            return "fencing", f"the cluster waits for the fencing of {some(unclean)}, which does not succeed", [mend]
+            mend = f"add a fence device for {some(unclean)} with 'crm cluster fence-setup'"
+            return "fencing", f"recovery is blocked because {some(unclean)} cannot be fenced", [mend]
         try:
             views = explain(decided, part.name).parts
         except NothingToExplain:
@@ -294,7 +299,7 @@ class _Course:
                 lasting = [each for each in causes if each.kind not in _OF_THE_FAULT]
                 cause = " ".join(sorted({each.kind for each in lasting}))
                 return cause, because(replace(view, causes=causes)), self._mends(replace(view, causes=lasting))
-        return "unknown", f"{part.name} has a place, but something that its start waits for is not done", []
+        return "unknown", f"{part.name} is assigned to a node, but its start is waiting for another action", []
 
     def _mends(self, view: PartView) -> list[str]:
         """Return configuration changes that would prevent the outage.
@@ -303,11 +308,11 @@ class _Course:
         """
         kinds = {each.kind for each in view.causes}
         if "stop-failure" in kinds or "blocked" in kinds:
-            return [] if self._cluster.scenario.fencing else ["fencing: 'crm cluster fence-setup'"]
+            return [] if self._cluster.scenario.fencing else ["set up fencing with 'crm cluster fence-setup'"]
         ways = [
             each.text for each in ways_out(replace(view, causes=[c for c in view.causes if c.kind not in _FAILURES]))
         ]
-        again = f"have it tried again: 'crm resource meta {configured_name(view.id)} set failure-timeout 5min'"
+        again = f"to retry automatically, run 'crm resource meta {configured_name(view.id)} set failure-timeout 5min'"
         return ways + [again] * bool(kinds & _FAILURES)
 
     def _unwatched(self, fault: Fault) -> None:
@@ -316,8 +321,11 @@ class _Course:
         self._rest(60_000, is_patient=False)
         if all(deed.name != name for deed in cluster.deeds[before:]):
             is_promotable = self._model.primitives[name].top().settings.promotable
-            mend = f"'op monitor interval=10s' for {name}" + ", and another interval with role=Promoted" * is_promotable
-            cluster.find("unnoticed", "", name, f"{fault.text}, and no monitor looks at it there", mend, about=name)
+            mend = (
+                f"add 'op monitor interval=10s' to {name}"
+                + (", and a second monitor with role=Promoted and a different interval") * is_promotable
+            )
+            cluster.find("unnoticed", "", name, f"{fault.text}, and no monitor detects the failure", mend, about=name)
         cluster.is_spoilt = True
 
     def _judge_restarts(self, deeds: list[Deed], back: str) -> None:
@@ -333,8 +341,8 @@ class _Course:
         }
         for _, deed in falls:
             if deed.task == "stop" and (tied := self._model.tied_to(deed.name)) not in moved:
-                text = f"{deed.name} is stopped and started again on {deed.node}, only because {back} comes back"
+                text = f"{deed.name} is restarted unnecessarily on {deed.node} when {back} rejoins"
                 top = self._model.primitives[deed.name].top()
                 is_whole = top.kind == CLONE and not top.settings.interleave
-                mends = [f"'crm resource meta {top.id} set interleave true'"] * is_whole
+                mends = [f"run 'crm resource meta {top.id} set interleave true'"] * is_whole
                 self._cluster.find("restart", tied, deed.name, text, *mends, about=deed.name)
