@@ -1,4 +1,7 @@
-"""`python -m lab.forwarding DESCRIPTOR PORT`: on a node, passes on what comes to a socket of the machine around it."""
+"""Forwards connections from a listening socket of the host to a port inside a lab node.
+
+usage: python -m lab.forwarding DESCRIPTOR PORT
+"""
 
 import asyncio
 import socket
@@ -9,7 +12,7 @@ _CHUNK = 64 << 10
 
 
 async def forward(listener: socket.socket, port: int) -> None:
-    """To that port of the loopback address here, until the node ends."""
+    """Forward each connection on `listener` to `port` on the node's loopback address."""
 
     async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with suppress(OSError):

@@ -1,11 +1,11 @@
-"""`./run lab`: clusters that `./run demo --keep` left running.
+"""Implements `./run lab`, which manages the clusters that `./run demo --keep` left running.
 
-usage: ./run lab list                       which clusters go on running; the other commands mean the newest
-       ./run lab enter NODE [COMMAND...]    a shell on a node, or a command
-       ./run lab kill NODE                  a power cut
-       ./run lab start NODE                 power on and `heartbeat start`
-       ./run lab console NODE               an address for a browser on this machine: the web console of that node
-       ./run lab stop                       end it and clean up
+usage: ./run lab list                       # list the running clusters; other commands use the newest
+       ./run lab enter NODE [COMMAND...]    # open a shell or run a command on a node
+       ./run lab kill NODE                  # cut a node's power
+       ./run lab start NODE                 # power on a node and start its cluster services
+       ./run lab console NODE               # print a login URL for a node's web console
+       ./run lab stop                       # stop and remove the cluster
 """
 
 import os
@@ -25,22 +25,22 @@ SHELL = ("/bin/bash", "--norc")
 
 
 class KeptCluster(Protocol):
-    """What can be done with a cluster that goes on running. Methods raise LabError."""
+    """A cluster that the demo left running. All methods may raise LabError."""
 
     def enter(self, name: str, command: list[str]) -> tuple[list[str], dict[str, str]]:
-        """The command line and environment for a command in the home directory of a node."""
+        """Return the command line and environment that run a command in a node's home directory."""
 
     def console(self, name: str) -> str:
-        """See `lab.console.address`."""
+        """Return a login URL for a node's web console."""
 
     def kill(self, name: str) -> None:
         """Cut a node's power."""
 
     def start(self, name: str) -> None:
-        """Power on, and `heartbeat start`."""
+        """Power on a node and run `heartbeat start`."""
 
     def stop(self) -> None:
-        """End it and clean up."""
+        """Stop the cluster and remove its files."""
 
 
 class InNamespaces:
@@ -54,16 +54,13 @@ class InNamespaces:
         return nodes[full_name(name, nodes)]
 
     def enter(self, name: str, command: list[str]) -> tuple[list[str], dict[str, str]]:
-        """See Kept."""
         node = self._node(name)
         return node.command(command), node.environment()
 
     def console(self, name: str) -> str:
-        """See Kept."""
         return self._lab.console(self._node(name).name)
 
     def kill(self, name: str) -> None:
-        """See Kept."""
         node = self._node(name)
         if not node.is_on:
             raise LabError(f"{node.name} is off")
@@ -73,7 +70,6 @@ class InNamespaces:
         self._lab.write_kept()
 
     def start(self, name: str) -> None:
-        """See Kept."""
         node = self._node(name)
         if node is self._lab.client:
             raise LabError("the client is no node of the cluster")
@@ -83,7 +79,6 @@ class InNamespaces:
         self._lab.write_kept()
 
     def stop(self) -> None:
-        """See Kept."""
         self._lab.close()
 
 
@@ -94,30 +89,25 @@ class OnLoopback:
         self._stage = LoopbackStage.take_over(directory)
 
     def enter(self, name: str, command: list[str]) -> tuple[list[str], dict[str, str]]:
-        """See Kept."""
         environment = self._stage.environment(full_name(name, loopback.NODES))
         command = ["env", f"--chdir={environment['HOME']}", *command]
         return command, {**environment, "TERM": os.environ.get("TERM", "dumb")}
 
     def console(self, name: str) -> str:
-        """See Kept."""
         return self._stage.console(full_name(name, loopback.NODES))
 
     def kill(self, name: str) -> None:
-        """See Kept."""
         self._stage.kill(full_name(name, loopback.NODES))
 
     def start(self, name: str) -> None:
-        """See Kept."""
         self._stage.start(full_name(name, loopback.NODES))
 
     def stop(self) -> None:
-        """See Kept."""
         self._stage.close()
 
 
 def full_name(name: str, known: Iterable[str]) -> str:
-    """A node by its name, with or without domain. Raises LabError."""
+    """Return the full name of a node that is given with or without its domain. Raises LabError."""
     for each in known:
         if name in (each, each.partition(".")[0]):
             return each
@@ -125,7 +115,7 @@ def full_name(name: str, known: Iterable[str]) -> str:
 
 
 def find() -> list[Path]:
-    """Directories of this user's clusters that go on running, newest first."""
+    """Return the directories of the current user's running clusters, newest first."""
     temporary = Path(tempfile.gettempdir())
     found = [*temporary.glob(f"{PREFIX}*/{KEPT}"), *temporary.glob(f"{loopback.PREFIX}*/{loopback.KEPT}")]
     mine = [(path.stat().st_mtime, path.parent) for path in found if path.stat().st_uid == os.geteuid()]
@@ -133,12 +123,12 @@ def find() -> list[Path]:
 
 
 def take_over(directory: Path) -> KeptCluster:
-    """The cluster of a directory. Raises LabError when it is gone."""
+    """Attach to the cluster in a directory. Raises LabError if it is no longer running."""
     return OnLoopback(directory) if directory.name.startswith(loopback.PREFIX) else InNamespaces(directory)
 
 
 def main() -> int:
-    """Do one of the things that `usage` names."""
+    """Run the subcommand on the command line and return the exit code."""
     words = sys.argv[1:]
     directories = find()
     if words == ["list"]:
@@ -162,7 +152,7 @@ def _names_node(words: list[str]) -> bool:
 
 
 def act(directory: Path, words: list[str]) -> int:
-    """Carry out a command on a cluster. Raises LabError."""
+    """Run a subcommand on the cluster in `directory`. Raises LabError."""
     if words == ["stop"]:
         stop(directory)
         sys.stdout.write(f"ended; {directory} is removed\n")
@@ -188,7 +178,7 @@ def act(directory: Path, words: list[str]) -> int:
 
 
 def stop(directory: Path) -> None:
-    """End a cluster; of one whose processes are gone, remove what is left."""
+    """Stop a cluster and remove its files, even if its processes have already exited."""
     try:
         cluster = take_over(directory)
     except LabError:

@@ -1,4 +1,4 @@
-"""Clusters without root: nodes are processes on loopback addresses. One of them is a stage of the demo."""
+"""Runs clusters without root privileges, using one loopback address for each node."""
 
 import os
 import shlex
@@ -44,20 +44,20 @@ exec {script} "$@"
 
 
 class KeptLoopback(msgspec.Struct, frozen=True):
-    """What another process needs to know of a cluster that goes on running."""
+    """The saved state with which another process attaches to a running loopback cluster."""
 
     web_port: int
 
 
 class LoopbackCluster:
-    """Nodes on one machine, seen from their processes: own directories, own address. They run what is installed."""
+    """A cluster of ordinary processes in which each node has its own directories and loopback address."""
 
     def __init__(self, directory: Path, addresses: Mapping[str, str]) -> None:
-        """`addresses`: the loopback address of each node, by its name."""
+        """`addresses` maps each node's name to its loopback address."""
         self.directory, self.addresses = directory, addresses
 
     def lay(self, settings: str, authkeys: str, port: int) -> None:
-        """Make the nodes' directories and files; `settings`: the lines of ha.cf besides log, links and nodes."""
+        """Create the nodes' directories and files. `settings` is ha.cf without its log, link and node directives."""
         links = "".join(f"ucast lo {address}\n" for address in self.addresses.values())
         for name in self.addresses:
             base = self.directory / name
@@ -70,7 +70,7 @@ class LoopbackCluster:
             (base / "config/authkeys").write_text(authkeys)
 
     def start(self, node: str | None = None) -> None:
-        """`heartbeat start` on one node or on all at once."""
+        """Run `heartbeat start` on one node, or on all nodes in parallel."""
         starting = [
             subprocess.Popen(
                 [str(COMMANDS / "heartbeat"), "start", "--node", name, "--bind", self.addresses[name]],
@@ -89,7 +89,7 @@ class LoopbackCluster:
                 raise LabError(f"heartbeat start exited with {process.returncode}\n{output}")
 
     def kill(self, node: str) -> None:
-        """SIGKILL to every process that the node has, resources too. Raises LabError when some don't end."""
+        """Kill all of a node's processes, including its resources. Raises LabError if any survive."""
         deadline = time.monotonic() + KILL_S_MAX
         while pids := list(self.processes(node)):
             for pid in pids:
@@ -108,7 +108,7 @@ class LoopbackCluster:
                 path.unlink(missing_ok=True)
 
     def processes(self, node: str) -> Iterator[int]:
-        """What runs in the node's environment, or was started from a file of the node, this process left out."""
+        """Yield the ids of other processes whose environment or command line refers to the node's directories."""
         variable = f"{RUN_VARIABLE}={self.directories(node).run}".encode()
         base = f"{self.directory / node}/".encode()
         for entry in Path("/proc").iterdir():
@@ -119,17 +119,17 @@ class LoopbackCluster:
                     continue
                 environment, command = (entry / "environ").read_bytes(), (entry / "cmdline").read_bytes()
             except OSError:
-                continue  # it ended meanwhile
+                continue  # The process has exited.
             if variable in environment.split(b"\0") or base in command:
                 yield int(entry.name)
 
     def directories(self, node: str) -> NodeDirectories:
-        """For the client API of a node."""
+        """Return the directories through which the client API reaches a node."""
         base = self.directory / node
         return NodeDirectories(base / "config", base / "state", base / "run", base / "log")
 
     def environment(self, node: str) -> dict[str, str]:
-        """What makes commands belong to a node."""
+        """Return the environment in which commands act on the given node."""
         return {
             "PATH": f"{COMMANDS}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
             "LANG": "C.UTF-8",
@@ -138,7 +138,7 @@ class LoopbackCluster:
         }
 
     def command(self, node: str, *argv: str) -> str:
-        """What a command prints in the environment of a node."""
+        """Run a command in a node's environment and return its output."""
         result = subprocess.run(
             [str(COMMANDS / argv[0]), *argv[1:]],
             env=self.environment(node),
@@ -152,11 +152,11 @@ class LoopbackCluster:
         return result.stdout
 
     def log(self, node: str) -> str:
-        """The node's log."""
+        """Return the contents of a node's log."""
         return (self.directories(node).log / "ha-log").read_text(errors="replace")
 
     def close(self) -> None:
-        """End every process of the nodes, remove the directories."""
+        """Kill the processes of all nodes and remove their directories."""
         try:
             for node in self.addresses:
                 self.kill(node)
@@ -175,9 +175,9 @@ class LoopbackStage(LoopbackCluster):
     nodes = NODES
 
     def __init__(self, example: Path) -> None:
-        """Lay everything ready; nothing runs. Raises LabError where the addresses can't be used."""
+        """Prepare the nodes without starting them. Raises LabError if the loopback addresses are unusable."""
         self.web_port = free_port((SERVICE, *ADDRESSES))
-        """Of the service at its address, and of the consoles at those of the nodes."""
+        """The port of the web service, and of the console on each node's address."""
         super().__init__(Path(tempfile.mkdtemp(prefix=PREFIX)), _ADDRESS_OF)
         while (port := free_port(ADDRESSES)) == self.web_port:
             pass
@@ -187,7 +187,7 @@ class LoopbackStage(LoopbackCluster):
 
     @classmethod
     def take_over(cls, directory: Path) -> "LoopbackStage":
-        """A cluster that `keep` left running. Raises LabError when it is none."""
+        """Attach to a cluster that `keep` left running. Raises LabError if the directory contains none."""
         stage = cls.__new__(cls)
         LoopbackCluster.__init__(stage, directory, _ADDRESS_OF)
         try:
@@ -216,14 +216,17 @@ class LoopbackStage(LoopbackCluster):
 
     @property
     def place(self) -> str:
-        """Where it plays, for people."""
+        """A description of where the cluster runs, for display."""
         return f"loopback addresses, {self.directory}"
 
     def boot(self) -> None:
-        """Nothing to do: the machine is on."""
+        """Do nothing, because loopback nodes need no booting."""
 
     def console(self, node: str) -> str:
-        """See `lab.console.address`. Each node that is on gets a console, so that history is whole."""
+        """Return a login URL for a node's web console.
+
+        The console is started on every running node, so that it can show the history of the whole cluster.
+        """
         first = next((name for name in NODES if self.directories(name).remote.exists()), node)
         self._console_of(first)
         for other in NODES:
@@ -241,7 +244,7 @@ class LoopbackStage(LoopbackCluster):
         return console.address((opening, environment), lambda: ([*serving, f"--port={self.web_port}"], environment))
 
     def probe(self) -> Recording:
-        """Ask for the page, from now on."""
+        """Start requesting the web page continuously."""
         isolated = ["-I"] if sys.flags.isolated else []
         return Recording(
             subprocess.Popen(
@@ -253,11 +256,11 @@ class LoopbackStage(LoopbackCluster):
         )
 
     def double_mounts(self) -> list[str]:
-        """Nothing is mounted here."""
+        """Return an empty list, because loopback nodes mount nothing."""
         return []
 
     def keep(self) -> str:
-        """Leave it running; says how to reach it and how to end it."""
+        """Leave the cluster running and return instructions for using and stopping it."""
         (self.directory / KEPT).write_bytes(msgspec.json.encode(KeptLoopback(self.web_port)))
         return (
             "The cluster goes on running.\n"
@@ -269,7 +272,7 @@ class LoopbackStage(LoopbackCluster):
 
 
 def free_port(addresses: tuple[str, ...]) -> int:
-    """A port that is free for UDP and TCP on all of the addresses. Raises LabError."""
+    """Return a port that is free for UDP and TCP on all the addresses. Raises LabError."""
     reason = "no port is free"
     for _ in range(20):
         port = 0

@@ -1,4 +1,4 @@
-"""One node whose process 1 is a real systemd, alone in its cluster."""
+"""A single-node lab cluster that boots a real systemd."""
 
 import subprocess
 import time
@@ -23,10 +23,13 @@ node {_NAME}
 
 
 class Machine:
-    """Its directory is /lab inside: the journal of what was started and stopped, and the logs, are written there."""
+    """A single systemd node. Its directory, mounted at /lab, receives the logs and the journal of agent actions."""
 
     def __init__(self, directory: Path, units: Mapping[str, str], *, is_bare: bool = False) -> None:
-        """`units` by file name below /etc/systemd/system. `is_bare`: our software is not on it yet."""
+        """Prepare the node.
+
+        `units` maps paths under /etc/systemd/system to their contents. With `is_bare`, Pacekeeper is not installed.
+        """
         self.directory = directory
         self._lab = Lab(directory, [_NAME], kind=SystemdNode)
         self._lab.write_cluster_files(_HA_CF, "auth 1\n1 sha256 a-secret-of-the-lab\n")
@@ -39,7 +42,7 @@ class Machine:
         self._node = node
 
     def boot(self) -> None:
-        """Start it, and wait until heartbeat runs if it is there."""
+        """Boot the node and, if Pacekeeper is installed, wait until heartbeat is active."""
         self._node.boot()
         if self._is_bare:
             wait_for("it has booted", lambda: self.run("systemctl", "is-active", "basic.target").returncode == 0)
@@ -47,33 +50,33 @@ class Machine:
         wait_for("heartbeat runs", lambda: self.run("systemctl", "is-active", "heartbeat").returncode == 0)
 
     def run(self, *command: str, stdin: str = "") -> "subprocess.CompletedProcess[str]":
-        """Run a command on it, whatever it answers."""
+        """Run a command on the node without checking its exit code."""
         return self._node.run(command, check=False, stdin=stdin)
 
     def configure(self, configuration: str) -> None:
-        """Have the cluster take these lines of `crm configure`, as soon as it takes any."""
+        """Load a configuration in crm syntax, retrying until the cluster accepts it."""
         wait_for(
             "the configuration is taken",
             lambda: self.run("crm", "configure", "load", "update", "-", stdin=configuration).returncode == 0,
         )
 
     def journal(self) -> list[str]:
-        """What was started and stopped, in order, without times."""
+        """Return the recorded starts and stops in order, without timestamps."""
         lines = self._lab.journal.read_text(encoding="utf-8").splitlines()
         return [" ".join(line.split()[-2:]) for line in lines]
 
     def power_off(self) -> None:
-        """`systemctl poweroff`, until process 1 has ended."""
+        """Run `systemctl poweroff` and wait until the node is off."""
         self.run("systemctl", "poweroff")
         self._node.wait_off()
 
     def close(self) -> None:
-        """End it at once, if it still runs, and remove its directory."""
+        """Kill the node and remove its directory."""
         self._lab.close()
 
 
 def wait_for(what: str, holds: Callable[[], bool]) -> None:
-    """Ask until it holds. Raises AssertionError when it never does."""
+    """Poll until a condition is true. Raises AssertionError on timeout."""
     deadline = time.monotonic() + HANGS_S
     while not holds():
         if time.monotonic() > deadline:

@@ -1,4 +1,4 @@
-"""Watches a cluster through the client API of one node, and remembers what was where, when."""
+"""Records membership and resource locations over time through one node's client API."""
 
 import threading
 import time
@@ -21,22 +21,23 @@ CHECK_S = 0.05
 
 @dataclass(frozen=True, slots=True)
 class StatusSample:
-    """What the node said at one instant; milliseconds of CLOCK_BOOTTIME."""
+    """The cluster status at one time. `at` is in milliseconds of CLOCK_BOOTTIME."""
 
     at: int
     members: tuple[str, ...]
     idle: bool
     placements: dict[str, str] = field(default_factory=dict)
-    """Resource -> the node where it is active (several are joined with commas)."""
+    """For each resource, the comma-separated nodes on which it is active."""
 
 
 class Observer:
-    """A thread that records a Sight at every change until it is closed."""
+    """A thread that records a `StatusSample` at every change until it is closed."""
 
     def __init__(self, directories: Callable[[], NodeDirectories], check: Callable[[], None] = lambda: None) -> None:
-        """`directories` is asked at each attempt to connect: a node that boots again has others.
+        """Start recording.
 
-        `check` is called all the time while somebody waits; what it raises ends the wait.
+        `directories` is called for each connection attempt, because a node's paths change when it reboots. `check` is
+        called repeatedly during `wait`, and may raise an exception to end the wait.
         """
         self._check = check
         self._directories = directories
@@ -47,12 +48,12 @@ class Observer:
         self._thread.start()
 
     def sights(self) -> list[StatusSample]:
-        """All of them so far, oldest first."""
+        """Return all samples so far, oldest first."""
         with self._changed:
             return list(self._sights)
 
     def wait(self, what: str, condition: Callable[[StatusSample], bool], since: int, timeout_s: float) -> StatusSample:
-        """The first sight from `since` on for which the condition holds; what was true at `since` counts, too.
+        """Wait for the first sample that was current at or after `since` and meets the condition.
 
         Raises TimeoutError.
         """
@@ -75,7 +76,7 @@ class Observer:
         return None
 
     def close(self) -> None:
-        """Record nothing more. The thread itself ends when the node does."""
+        """Stop recording. The thread exits when the node does."""
         self._closing.set()
 
     def _watch(self) -> None:
@@ -84,7 +85,7 @@ class Observer:
                 with Client.connect(self._directories()) as client:
                     self._follow(client)
             except (CibError, ClientError, OSError, RuntimeError, ValueError):
-                # The node is off, its controller is starting again, or a patch was lost: begin anew.
+                # Reconnect: the node is off, its controller is restarting, or a patch was lost.
                 continue
 
     def _follow(self, client: Client) -> None:
@@ -97,7 +98,7 @@ class Observer:
             elif isinstance(event, ClusterState):
                 state = event
             elif event.patch and document is not None:
-                # An empty one says that the whole document follows.
+                # An empty patch announces that the whole document follows.
                 apply_patch(document, Patch.from_xml(event.patch))
             if document is not None and state is not None:
                 self._add(StatusSample(at, state.members, state.idle, placements(document)))
@@ -111,6 +112,6 @@ class Observer:
 
 
 def placements(document: Document) -> dict[str, str]:
-    """Where each primitive is active, as its history says."""
+    """Return the nodes on which each primitive is active according to the CIB status."""
     outcome = schedule(unpack(document.copy()), int(time.time()))
     return {name: ",".join(sorted(place.current)) for name, place in outcome.placements.items() if place.current}

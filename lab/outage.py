@@ -1,4 +1,4 @@
-"""What the probe's lines say of an outage: when the service was last seen before, and first seen after."""
+"""Computes a service's downtime from the output of `lab.probe`."""
 
 import subprocess
 import threading
@@ -10,7 +10,7 @@ Kind = Literal["page", "address"]
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """One attempt of the probe; milliseconds of CLOCK_BOOTTIME."""
+    """One connection attempt of the probe. Times are in milliseconds of CLOCK_BOOTTIME."""
 
     sent: int
     ended: int
@@ -20,28 +20,28 @@ class Sample:
 
 @dataclass(frozen=True, slots=True)
 class AnswerGap:
-    """A gap in the answers: from the last good attempt's start to the first good one's end."""
+    """An outage, from the start of the last successful request to the end of the next successful one."""
 
     last_good: int
     first_good: int
 
     @property
     def milliseconds(self) -> int:
-        """The gap's length as the client saw it."""
+        """The downtime that the client observed."""
         return self.first_good - self.last_good
 
 
 def parse(line: str) -> Sample:
-    """Read one line of the probe."""
+    """Parse one line of the probe's output."""
     sent, ended, kind, ok = line.split()
     return Sample(int(sent), int(ended), kind, ok == "1")
 
 
 def outage_after(samples: list[Sample], kind: Kind, cause: int) -> AnswerGap | None:
-    """The longest gap that ended after `cause`, or None while the service has not failed and come back since then.
+    """Return the longest outage that ended after the time `cause`, or None if there has been none.
 
-    Attempts that were under way at `cause` count. Short hiccups before the service moves are part of the story: the
-    longest gap is what a person would call the outage.
+    Attempts that were in progress at `cause` are included. The longest outage is used because brief interruptions may
+    precede the failover.
     """
     mine = sorted((sample for sample in samples if sample.kind == kind), key=lambda sample: sample.sent)
     longest: AnswerGap | None = None
@@ -76,16 +76,16 @@ class Recording:
             self._samples.append(parse(line))
 
     def samples(self) -> list[Sample]:
-        """All attempts so far, in the order in which they ended."""
+        """Return all attempts so far, in order of completion."""
         return list(self._samples)
 
     def answering(self, kind: Kind, since: int, in_a_row: int = 3) -> bool:
-        """Whether the last attempts since then were all good."""
+        """Return whether the latest `in_a_row` attempts all began at or after `since` and succeeded."""
         recent = [sample for sample in self._samples if sample.kind == kind and sample.sent >= since][-in_a_row:]
         return len(recent) == in_a_row and all(sample.ok for sample in recent)
 
     def close(self) -> None:
-        """End the probe."""
+        """Kill the probe process."""
         self._process.kill()
         self._process.wait(timeout=5)
         self._thread.join(timeout=2)

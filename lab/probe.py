@@ -1,10 +1,10 @@
-"""A client that asks the service again and again: a new connection every 20 ms, each with a limit of 100 ms.
+"""An availability probe that opens a connection to a service every 20 ms, with a timeout of 100 ms.
 
 usage: python -m lab.probe HOST PORT [CLOSED_PORT]
 
-Prints a line for each attempt that ended: `SENT ENDED KIND OK`, times in milliseconds of CLOCK_BOOTTIME. KIND is
-`page` (an HTTP answer with status 200) or, where CLOSED_PORT is given, `address`: a refusal from a port on which
-nothing listens proves that somebody answers for the address.
+It prints `SENT ENDED KIND OK` for each attempt, with times in milliseconds of CLOCK_BOOTTIME. KIND is `page` for an
+HTTP request, which must return status 200. It is `address` for a connection to CLOSED_PORT, where a refusal proves that
+a node has the IP address.
 """
 
 import contextlib
@@ -37,7 +37,7 @@ class ConnectionAttempt:
 
 
 class Probe:
-    """Attempts in flight and the loop that starts and ends them."""
+    """The event loop that starts connection attempts and reports their results."""
 
     def __init__(self, host: str, port: int, closed_port: int | None) -> None:
         self._targets = [("page", (host, port))]
@@ -46,7 +46,7 @@ class Probe:
         self._selector = selectors.DefaultSelector()
 
     def run(self) -> None:
-        """Go on until the process is ended or its output is closed."""
+        """Probe until the process is killed or its output is closed."""
         following = boottime_ms()
         while True:
             now = boottime_ms()
@@ -102,13 +102,13 @@ class Probe:
 
 
 def report(attempt: ConnectionAttempt, ok: bool) -> None:
-    """One line for one attempt."""
+    """Print the result of one attempt."""
     sys.stdout.write(f"{attempt.sent} {boottime_ms()} {attempt.kind} {int(ok)}\n")
     sys.stdout.flush()
 
 
 def main() -> None:
-    """Probe until ended."""
+    """Probe the address on the command line until interrupted."""
     closed = int(sys.argv[3]) if len(sys.argv) > 3 else None
     with contextlib.suppress(KeyboardInterrupt, BrokenPipeError):
         Probe(sys.argv[1], int(sys.argv[2]), closed).run()

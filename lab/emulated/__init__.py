@@ -1,10 +1,5 @@
-"""Machines with a kernel of their own, for what namespaces lack: an NFS server, DRBD, a watchdog that resets.
+"""QEMU machines for tests that need their own kernel, such as those of NFS servers, DRBD and watchdog resets.
 
-QEMU runs Debian's kernel in software, ten to twenty times slower than this machine: never for figures. The machines
-read this machine's files, write to disks of their own, and have no network but among themselves.
-
-- `system`: the kernel, and the RAM disk that puts a machine's files together
-- `machine`: one of them: power, commands
-- `tearing`: what a power cut could have left of a disk
-- `power`: a fencing device for them
+QEMU emulates the processor and runs Debian's kernel 10 to 20 times slower than the host, so do not use these machines
+for benchmarks. They read the host's files, write to their own disks, and can reach only each other over the network.
 """

@@ -1,4 +1,4 @@
-"""One emulated machine. After a reset or a reboot it boots again by itself, with what was written to its disk."""
+"""A QEMU machine and its network. After a reset or reboot, the machine boots again from its own disk."""
 
 import contextlib
 import itertools
@@ -19,14 +19,16 @@ from lab.namespaces.node import HANGS_S, LabError
 NETWORK = "192.0.2."
 SYSTEMD = "/lib/systemd/systemd"
 NO_SYSTEMD = "/bin/sleep infinity"
-"""Process 1 of a machine that only runs what it is told, and is there much sooner."""
+"""An init process for a machine that only runs commands. It boots much faster than systemd."""
 SLOW_S = 2 * HANGS_S
-"""What has not come by then never comes."""
+"""The time after which a boot or a command is considered hung."""
 RESET = -1
-"""The exit code of a command whose machine went down meanwhile."""
+"""The exit code of a command whose machine went down while it ran."""
 SLOWED = 6
-"""About so many seconds pass outside for one on the clocks of all machines, whose kernels are told a wrong frequency.
-So the timeouts of agents and watchdogs can be those of real machines."""
+"""The factor by which the guests' clocks are slowed, by giving their kernels a false TSC frequency.
+
+This lets agents and watchdogs use realistic timeouts.
+"""
 _MEMORY_MB = 1024
 _DISK_SIZE = "2G"
 _KERNEL_OPTIONS = (
@@ -35,16 +37,16 @@ _KERNEL_OPTIONS = (
 _LOGIN = "export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin HOME=/root LANG=C.UTF-8; cd"
 
 
-# The network of emulated machines: Ethernet frames as datagrams between unix sockets.
+# The emulated network carries Ethernet frames as datagrams between Unix sockets.
 
 
 _FRAME_MAX = 65536
 _FULL_S = 0.2
-"""A machine that takes no frame for so long loses it."""
+"""A frame is dropped if its receiver does not accept it within this time."""
 
 
 class Hub:
-    """Passes a frame on to the machine that has its address, or to all others."""
+    """A virtual switch that forwards each frame by MAC address, or floods it if the address is unknown."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -57,15 +59,15 @@ class Hub:
         self._thread.start()
 
     def plug(self, cable: Path, hardware_address: str) -> None:
-        """`cable`: the socket of a machine."""
+        """Connect the machine whose socket is `cable`."""
         self._plugged[str(cable)] = bytes.fromhex(hardware_address.replace(":", ""))
 
     def unplug(self, cable: Path) -> None:
-        """Nothing comes from it or reaches it any more."""
+        """Disconnect the machine whose socket is `cable`."""
         self._plugged.pop(str(cable), None)
 
     def close(self) -> None:
-        """End it."""
+        """Stop forwarding frames."""
         self._closing.set()
         self._thread.join()
         self._socket.close()
@@ -80,30 +82,30 @@ class Hub:
             if others.pop(sender, None) is None:
                 continue
             for cable in [cable for cable, address in others.items() if address == frame[:6]] or others:
-                with contextlib.suppress(OSError):  # it is off
+                with contextlib.suppress(OSError):  # The machine is off.
                     self._socket.sendto(frame, cable)
 
 
-# ---
-
-
 class EmulatedMachine:
-    """The lab's directory is /lab inside. What lies in `first` is put on top of its files when it boots first."""
+    """A QEMU machine that mounts the lab's directory at /lab.
+
+    The files in `first` are copied into its root file system at the first boot.
+    """
 
     def __init__(self, lab: Path, name: str, number: int, system: System, hub: Hub, program: str = SYSTEMD) -> None:
-        """`number`: the last of its address. `program`: its process 1."""
+        """Prepare a machine. `number` is the last octet of its IP address, and `program` is its init process."""
         self.name = name
         self.address = f"{NETWORK}{number}"
         self.directory = lab / name
         self.files = self.directory / "own/files"
-        """For many files that this machine lacks: they are there without being copied."""
+        """The upper layer of the root overlay. Use it for large trees, because they are not copied at boot."""
         self.first = self.directory / "own/first"
         self.disks: dict[str, Path] = {}
-        """Further ones, each /dev/disk/by-id/virtio-NAME inside; machines may share them."""
+        """Additional disks, which appear as /dev/disk/by-id/virtio-NAME. Machines may share them."""
         self.logs: dict[str, Path] = {}
-        """For some of these disks, an empty file that gets all writes and flushes (`tearing`)."""
+        """For each logged disk, an initially empty file that records all writes and flushes."""
         self.boots = 0
-        """How often it has begun to take commands."""
+        """The number of completed boots."""
         self._system, self._hub, self._program = system, hub, program
         self._hardware_address = f"52:54:00:00:00:{number:02x}"
         self._qemu: subprocess.Popen[str] | None = None
@@ -116,7 +118,7 @@ class EmulatedMachine:
         self.write({"/etc/resolv.conf": ""})
 
     def write(self, files: Mapping[str, str], mode: int = 0o644) -> None:
-        """Give it files, before it boots first."""
+        """Add files to the machine before its first boot."""
         for name, text in files.items():
             path = self.first / name.lstrip("/")
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -124,7 +126,7 @@ class EmulatedMachine:
             path.chmod(mode)
 
     def power_on(self) -> None:
-        """It has power until `power_cut`, or until the thread that called this ends."""
+        """Start QEMU. It runs until `power_cut` is called or the calling thread ends."""
         disk = self.directory / "disk"
         if not disk.exists():
             making = ["mkfs.ext4", "-q", "-E", "lazy_itable_init=0", "-d", str(self.directory / "own")]
@@ -143,33 +145,33 @@ class EmulatedMachine:
         threading.Thread(target=self._listen, args=(self._qemu,), name=self.name, daemon=True).start()
 
     def power_cut(self) -> None:
-        """What it has not written to its disks is lost."""
+        """Kill QEMU. Data that the guest has not written to its disks is lost."""
         if self._qemu is not None:
             self._qemu.kill()
             self._qemu.wait()
 
     def freeze(self) -> None:
-        """It stands still, with all that it holds, until its power is cut."""
+        """Suspend QEMU until the machine's power is cut."""
         assert self._qemu is not None
         self._qemu.send_signal(signal.SIGSTOP)
 
     def plug(self) -> None:
-        """Put the network cable in."""
+        """Connect the network cable."""
         self._hub.plug(self._cable, self._hardware_address)
 
     def unplug(self) -> None:
-        """Pull the network cable."""
+        """Disconnect the network cable."""
         self._hub.unplug(self._cable)
 
     def wait_boot(self, number: int) -> None:
-        """Until it takes commands for the so-manieth time. Raises LabError."""
+        """Wait until the machine has booted `number` times. Raises LabError."""
         with self._news:
             self._news.wait_for(lambda: self.boots >= number or not self.is_on, SLOW_S)
         if self.boots < number:
             raise LabError(f"{self.name} does not boot:\n{self.console()}")
 
     def run(self, script: str, stdin: str = "") -> "subprocess.CompletedProcess[str]":
-        """Have root's shell run it, whatever it answers. Raises LabError where it has no end."""
+        """Run a shell script as root without checking its exit code. Raises LabError on timeout."""
         assert self._qemu is not None
         assert self._qemu.stdin is not None
         order = self.directory / f"orders/{next(self._numbers)}"
@@ -186,12 +188,12 @@ class EmulatedMachine:
         return subprocess.CompletedProcess(script, self._codes.pop(inside, RESET), out, err)
 
     def console(self) -> str:
-        """The end of what its kernel has said."""
+        """Return the end of the kernel's console output."""
         return (self.directory / "console").read_text("utf-8", "replace")[-4000:]
 
     @property
     def is_on(self) -> bool:
-        """Whether it has power."""
+        """Whether the machine is powered on."""
         return self._qemu is not None and self._qemu.poll() is None
 
     @property
@@ -237,6 +239,6 @@ class EmulatedMachine:
 
 @cache
 def _frequency_khz() -> int:
-    """Of this machine's counter of time, which the emulated ones read; roughly."""
+    """Return the approximate frequency of the host's time stamp counter, which the guests also read."""
     found = re.search(r"^cpu MHz\s*: (\d+)", Path("/proc/cpuinfo").read_text(encoding="utf-8"), re.MULTILINE)
     return 1000 * int(found[1] if found else 2500)

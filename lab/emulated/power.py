@@ -1,4 +1,4 @@
-"""A power switch for emulated machines. No socket reaches into them, so its fence agent asks by files in /lab."""
+"""A fence device for QEMU machines. Its agent sends requests as files in /lab, because no socket reaches the host."""
 
 import threading
 from collections.abc import Sequence
@@ -31,11 +31,11 @@ esac
 
 
 class PowerStrip:
-    """Gives the machines the agent `fence_emulated`, before they boot first, and serves it until it is closed."""
+    """Installs the agent `fence_emulated` on machines that have not booted yet, and serves its requests."""
 
     def __init__(self, lab: Path, machines: Sequence[EmulatedMachine]) -> None:
         self.done: list[tuple[str, str]] = []
-        """Each action with its machine."""
+        """The completed requests, as (action, machine) pairs."""
         self.holds_back = False
         """Requests wait while this is set."""
         self._machines = {machine.name: machine for machine in machines}
@@ -49,11 +49,11 @@ class PowerStrip:
 
     @property
     def is_asked(self) -> bool:
-        """Whether a request waits."""
+        """Whether a request is pending."""
         return any(self._requests.iterdir())
 
     def close(self) -> None:
-        """End it, and the machines that it has switched on."""
+        """Stop serving requests. This also kills the machines that the device powered on."""
         self._closing.set()
         self._thread.join()
 

@@ -1,6 +1,6 @@
-"""What emulated machines boot: Debian's kernel, the packages that go with a real one, and a RAM disk.
+"""Builds the kernel, extra packages and initial RAM disk that the QEMU machines boot.
 
-The packages are fetched with apt and unpacked into a directory; nothing is installed on this machine.
+The packages are downloaded with apt and unpacked into a directory. Nothing is installed on the host.
 """
 
 import fcntl
@@ -19,7 +19,7 @@ BUSYBOX = Path("/bin/busybox")
 _NEEDED = ("qemu-system-x86", "busybox-static", "kmod", "e2fsprogs", "systemd", "dbus")
 _KERNEL = "linux-image-amd64"
 _PACKAGES = ("udev", "openssh-server")
-"""Every server has them, and hardly a container."""
+"""Packages that servers have but containers usually lack."""
 _XZ = b"\xfd7zXZ\0\0"
 _MODULES = ("virtio_pci", "virtio_net", "virtio_blk", "9pnet_virtio", "9p", "crc32c_generic", "ext4", "overlay")
 
@@ -55,12 +55,12 @@ while read -r order; do
     ) &
 done
 """
-"""Runs the scripts whose names come over the second serial line."""
+"""A guest script that runs each script whose path arrives on the second serial port."""
 
 
 @dataclass(frozen=True, slots=True)
 class System:
-    """`added`: the files that machines have on top of this one's."""
+    """The boot files of a QEMU machine. `added` is a directory that is overlaid on the host's files."""
 
     kernel: Path
     ram_disk: Path
@@ -68,7 +68,7 @@ class System:
 
 
 def unavailable() -> str:
-    """Why no machine can be emulated here; empty where it can."""
+    """Return the reason why this host cannot run QEMU machines, or an empty string if it can."""
     if os.geteuid() != 0 or os.uname().machine != "x86_64":
         return "needs root on x86-64"
     missing = [name for name in _NEEDED if not Path(f"/var/lib/dpkg/info/{name}.list").exists()]
@@ -76,7 +76,7 @@ def unavailable() -> str:
 
 
 def provide(directory: Path) -> System:
-    """The system in this directory, whose packages are fetched where they are not there yet. Raises LabError."""
+    """Prepare the boot files in `directory`, downloading packages if necessary. Raises LabError."""
     directory.mkdir(parents=True, exist_ok=True)
     added = directory / "added"
     with (directory / "lock").open("w") as lock:
@@ -99,7 +99,7 @@ def _fetch(added: Path) -> None:
         work, files = Path(name), Path(name, "files")
         _output("apt-get", "download", needs[needs.index("Depends:") + 1], *_PACKAGES, within=work)
         (files / "usr").mkdir(parents=True)
-        for merged in ("bin", "sbin", "lib"):  # a directory of that name would hide this machine's link
+        for merged in ("bin", "sbin", "lib"):  # A real directory would hide the host's symbolic link.
             (files / "usr" / merged).mkdir()
             (files / merged).symlink_to(f"usr/{merged}")
         for package in work.glob("*.deb"):
@@ -110,7 +110,7 @@ def _fetch(added: Path) -> None:
 
 
 def _unpack(packed: Path, kernel: Path) -> None:
-    """QEMU boots the plain kernel too, and would take seconds for this at each boot."""
+    """Decompress the kernel in advance, which saves several seconds on each emulated boot."""
     data = packed.read_bytes()
     begun = kernel.with_suffix(".begun")
     begun.write_bytes(lzma.LZMADecompressor().decompress(data[data.index(_XZ) :]) if _XZ in data else data)

@@ -1,9 +1,9 @@
-"""A disk that tears: QEMU logs each write and flush, and from the log comes what a power cut at any moment could leave.
+"""Reconstructs, from QEMU's write log, the torn disk images that a power cut could leave.
 
-To kill QEMU tears nothing, since this machine's page cache keeps all that the disk was given. A real disk keeps what
-was flushed, and of the rest any sectors.
+Killing QEMU causes no torn writes, because the host's page cache keeps all data. A real disk keeps the flushed data and
+an arbitrary subset of the other sectors.
 
-Source: QEMU's block driver `blklogwrites`, whose log is that of Linux's dm-log-writes.
+Source: QEMU's `blklogwrites` block driver, which uses the log format of Linux's dm-log-writes.
 """
 
 import random
@@ -15,26 +15,26 @@ from lab.namespaces.node import LabError
 
 SECTOR = 512
 _HEAD = struct.Struct("<QQQI")
-"""Magic, version, number of entries, size of a sector."""
+"""The log header: magic number, version, entry count and sector size."""
 _ENTRY = struct.Struct("<QQQ")
-"""First sector, number of sectors, flags. It takes a sector, and the data follows."""
+"""A log entry: first sector, sector count and flags. It occupies one sector and is followed by the data."""
 _MAGIC = 0x6A736677736872
 _FLUSH, _DISCARD = 1, 4
 _UNDER_WAY = 32
-"""So many of the last entries may be counted and not written when QEMU is killed."""
+"""The number of final entries that may be counted but unwritten when QEMU is killed."""
 
 Write = tuple[int, bytes]
-"""An offset and what is written there."""
+"""A disk offset and the data written there."""
 
 
 def drive(file: Path, log: Path) -> str:
-    """The options of QEMU's `-drive`."""
+    """Return the options of QEMU's `-drive` for a disk whose writes are logged."""
     files = f"file.driver=file,file.filename={file},log.driver=file,log.filename={log}"
     return f"driver=blklogwrites,{files},log-sector-size={SECTOR},log-super-update-interval=1"
 
 
 def between_flushes(log: Path) -> list[list[Write]]:
-    """The writes from each flush to the next. Raises LabError."""
+    """Return the logged writes, grouped by flush. Raises LabError."""
     data = log.read_bytes()
     if len(data) < SECTOR or _HEAD.unpack_from(data)[0] != _MAGIC:
         raise LabError(f"{log}: expected a log of writes")
@@ -52,7 +52,7 @@ def between_flushes(log: Path) -> list[list[Write]]:
 
 
 def after_cuts(before: bytes, log: Sequence[Sequence[Write]], rng: random.Random) -> Iterator[tuple[bytes, bytes]]:
-    """For a cut just before each flush: the disk as the machine took it to be, and as it is found."""
+    """Yield the intended and the torn disk image for a power cut just before each flush."""
     flushed = bytearray(before)
     for writes in log:
         torn, share = bytearray(flushed), rng.choice((0.0, 0.5, 0.5, 0.9))

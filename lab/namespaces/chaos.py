@@ -1,11 +1,7 @@
-"""Random faults on the nodes of a lab, by seed: a round does harm for a while and then makes it all good again.
+"""Injects rounds of random faults into a lab cluster and repairs them.
 
-    chaos = Chaos(lab, random.Random(7), fencing=True)
-    chaos.harm(faults=6)
-    chaos.make_good()
-
-A seed gives the same faults in the same order; when the daemons notice them is up to the machine. What must hold
-afterwards is in `lab.namespaces.settled`.
+A seed determines the faults and their order, but not when the daemons detect them. After each round,
+`lab.namespaces.settled` checks that the cluster has recovered.
 """
 
 import contextlib
@@ -20,7 +16,7 @@ from lab.namespaces.node import LabError, Node
 
 DAEMONS = ("crmd", "lrmd", "pengine")
 STOP_S_MAX = 60.0
-"""How long a `heartbeat stop` may take once all faults are made good."""
+"""How long `heartbeat stop` may take after all faults are repaired."""
 
 WRITE_S_MAX = 60.0
 
@@ -44,19 +40,19 @@ FAULTS: tuple[tuple[str, int], ...] = (
     ("kill_resource", 3),
     ("break_agent", 2),
 )
-"""What may happen, and how often compared to the others."""
+"""The kinds of fault and their relative frequencies."""
 
 UNSAFE_WITHOUT_FENCING = frozenset(
     {"pause_node", "pause_daemon", "cut_one_way", "cut_both_ways", "isolate", "lose_packets", "kill_heartbeat"}
 )
-"""After these two nodes may run the same resource where nothing fences: that is the known price, not a defect."""
+"""The faults that are expected to cause split brain if fencing is disabled."""
 
 
 class Chaos:
-    """Does harm to the nodes of a lab. Keeps what it did, for whoever has to understand a failure."""
+    """Injects random faults into a lab's nodes and keeps a history of them for debugging."""
 
     def __init__(self, lab: Lab, rng: random.Random, resources: tuple[str, ...], *, fencing: bool) -> None:
-        """`resources`: ids of the lab's own agent's resources."""
+        """`resources` lists the ids of the resources that use the lab's `Logged` agent."""
         self._lab = lab
         self._rng = rng
         self._resources = resources
@@ -66,11 +62,11 @@ class Chaos:
         self._writes: list[tuple[str, subprocess.Popen[str]]] = []
         self._numbers = 0
         self.acknowledged: list[str] = []
-        """Names of cluster options that were set, and for which the command said that it is done."""
+        """The names of the cluster options whose change was reported as successful."""
         self.history: list[str] = []
 
     def harm(self, faults: int) -> None:
-        """Do so many things, with pauses of up to two seconds between them, some of them at the same instant."""
+        """Inject the given number of faults, up to two seconds apart and sometimes simultaneously."""
         done = 0
         while done < faults:
             kind = weighted(self._rng, FAULTS)
@@ -85,9 +81,9 @@ class Chaos:
                 self._later.wait(self._rng.uniform(0.05, 2.0))
 
     def make_good(self) -> None:
-        """Heal, resume, repair, power on, start, and end what the commands of the round still do.
+        """Repair all faults, wait for pending commands, and start every node that is down.
 
-        Raises LabError for a command that does not end although nothing is wrong any more.
+        Raises LabError if a command still hangs after the repair.
         """
         self._note("all is made good")
         self._later.do_all()
@@ -101,19 +97,19 @@ class Chaos:
         self.start_missing()
 
     def start_missing(self) -> None:
-        """Power on and start every node that is not there, as an operator would: one was fenced, for instance."""
+        """Power on and start every node that is down, as an operator would after fencing."""
         for node in self._lab.nodes.values():
             if not node.is_on or not node.daemon_pids("heartbeat"):
                 self._note(f"the operator starts {node.name}")
                 self._bring_up(node)
 
     def put_online(self) -> None:
-        """Take back every standby; asked once the cluster is together again."""
+        """Take all nodes out of standby. Call this after the cluster has re-formed."""
         for name, node in self._lab.nodes.items():
             node.run(["crm_attribute", "-N", name, "-n", "standby", "-D"], check=False)
 
     def _bring_up(self, node: Node) -> None:
-        """A node that is fenced at this moment loses its power again: so more than one attempt."""
+        """Boot and start a node, retrying because a pending fencing operation may power it off again."""
         for _ in range(5):
             try:
                 if not node.is_on:
@@ -148,7 +144,7 @@ class Chaos:
                 self.acknowledged.append(name)
         self._writes.clear()
 
-    # -- time and choice -------------------------------------------------------------------------------------------
+    # Scheduling and choice of targets
 
     def _note(self, what: str) -> None:
         self.history.append(f"{boottime():.2f} {what}")
@@ -161,13 +157,13 @@ class Chaos:
         self._later.after(seconds, perform)
 
     def _choose(self, *, running: bool = True) -> Node | None:
-        """Any node; with `running` one with a messaging layer."""
+        """Return a random node. With `running`, consider only nodes whose heartbeat daemon is running."""
         nodes = list(self._lab.nodes.values())
         if running:
             nodes = [node for node in nodes if node.is_on and node.daemon_pids("heartbeat")]
         return self._rng.choice(nodes) if nodes else None
 
-    # -- what may happen: each returns what it did, empty when it could not ----------------------------------------
+    # Faults. Each method describes its target, or returns an empty string if it found none.
 
     def _cut_power(self) -> str:
         node = self._choose()
@@ -321,12 +317,15 @@ class Chaos:
         resource = self._rng.choice(self._resources)
         gone = node.run(["rm", f"/run/Logged-{resource}"], check=False).returncode == 0
         if gone:
-            # It does not run any more, and a probe may find that out: then nobody stops it.
+            # Record a stop. If a probe finds the resource inactive, the cluster never runs the agent's stop action.
             self._lab.note(f"{boottime():.2f} {node.name} {resource} stop-end")
         return f"{resource} on {node.name}" if gone else ""
 
     def _break_agent(self) -> str:
-        """Without fencing a stop that fails would block the resource, as it should; so it is not among these."""
+        """Make an agent action fail or hang for a while.
+
+        Without fencing, stop is excluded, because a failed stop would correctly block the resource.
+        """
         actions = ("start", "monitor", "stop") if self._fencing else ("start", "monitor")
         action, what = self._rng.choice(actions), self._rng.choice(("1", "hang"))
         name = f"{self._rng.choice(self._resources)}.{action}"
@@ -337,6 +336,6 @@ class Chaos:
 
 
 def _resume(node: Node) -> None:
-    """SIGCONT to all that is still there."""
+    """Send SIGCONT to the node's remaining processes."""
     with contextlib.suppress(LabError, ProcessLookupError):
         node.resume()

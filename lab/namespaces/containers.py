@@ -1,4 +1,4 @@
-"""Podman on the nodes of a lab, and images that need no registry."""
+"""Sets up Podman on lab nodes and builds container images without a registry."""
 
 import io
 import re
@@ -17,11 +17,11 @@ SETTINGS = {
     "storage.conf": '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\n'
     'graphroot = "/var/lib/lab-containers"\n',
 }
-"""No control groups are made, since the nodes have the machine's, and no overlay can be put on the node's."""
+"""Podman settings for lab nodes, which share the host's cgroups and cannot nest another overlay file system."""
 
 
 def missing() -> str:
-    """Why no bundle can run on this machine; empty when one can."""
+    """Return the reason why bundles cannot run on this host, or an empty string if they can."""
     for command in ("podman", "crun", "catatonit", "busybox"):
         if shutil.which(command) is None:
             return f"{command} is not installed"
@@ -31,14 +31,14 @@ def missing() -> str:
 
 
 def set_up(node: Node) -> None:
-    """After each boot."""
+    """Configure Podman on a node. Call this after each boot."""
     node.run(["mount", "-t", "cgroup2", "none", "/sys/fs/cgroup"])
     for name, text in SETTINGS.items():
         node.run(["sh", "-c", f"mkdir -p /etc/containers && cat >/etc/containers/{name}"], stdin=text)
 
 
 def busybox(scripts: dict[str, str], more: dict[str, bytes] | None = None) -> bytes:
-    """The files of an image."""
+    """Return an image archive that contains BusyBox and the given scripts and files."""
     applets = subprocess.run(["busybox", "--list"], capture_output=True, text=True, check=True).stdout.split()
     links = {f"bin/{name}": "busybox" for name in applets if name != "busybox"}
     program = Path(shutil.which("busybox") or "").read_bytes()
@@ -48,19 +48,22 @@ def busybox(scripts: dict[str, str], more: dict[str, bytes] | None = None) -> by
 
 
 def libraries(*programs: str) -> dict[str, bytes]:
-    """What these programs are linked with, by its name in an image."""
+    """Return the shared libraries that the programs need, keyed by their paths in an image."""
     linked = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=True).stdout
     return {path[1:]: Path(path).read_bytes() for path in re.findall(r"(/\S+) \(0x", linked)}
 
 
 def with_libraries(*commands: str) -> bytes:
-    """The files of an image that has only these of the machine's programs; the shell of busybox has all of its own."""
+    """Return an image archive with only the given host commands and their libraries.
+
+    Use it to test missing commands, which the BusyBox shell would provide as built-ins.
+    """
     found = {f"bin/{name}": shutil.which(name) or "" for name in commands}
     return files({name: Path(path).read_bytes() for name, path in found.items()} | libraries(*found.values()), {})
 
 
 def files(programs: dict[str, bytes], links: dict[str, str]) -> bytes:
-    """An archive of these, with /tmp and /var/run."""
+    """Return a tar archive with the given programs and symbolic links, plus /tmp and /var/run."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as archive:
         entry = tarfile.TarInfo("tmp")
@@ -78,7 +81,7 @@ def files(programs: dict[str, bytes], links: dict[str, str]) -> bytes:
 
 
 def add_image(node: Node, name: str, archive: bytes) -> None:
-    """Give the node an image of these files."""
+    """Import an archive as a container image on a node."""
     path = node.directory / "image.tar"
     path.write_bytes(archive)
     node.run(["podman", "import", "--quiet", "--change", "ENV FROM_IMAGE=yes", str(path), name])

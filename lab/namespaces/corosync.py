@@ -1,6 +1,7 @@
-"""Debian's Corosync as the engine of a lab: each node gets the corosync.conf that `crm cluster init` and `join` write.
+"""Configures Debian's Corosync on lab nodes, with the corosync.conf that `crm cluster init` and `join` write.
 
-`heartbeat start` starts it, as on a machine without systemd. Its files, shared memory and sockets are the node's own.
+`heartbeat start` starts Corosync, as on a machine without systemd. Each node has its own files, shared memory and
+sockets.
 """
 
 import os
@@ -19,7 +20,7 @@ from host.corosync import node_list
 from lab.namespaces.node import LabError, Node
 
 ENGINE_VARIABLE = "PACEKEEPER_LAB_ENGINE"
-"""The engine of each lab that is made without naming one."""
+"""The environment variable that selects the default cluster stack of a lab."""
 LOG = "/var/log/corosync-lab.log"
 OVERRIDES = {
     # The root cgroup belongs to the machine that runs the lab.
@@ -47,17 +48,17 @@ _AUTHKEY = b"the key of the lab's Corosync\n" * 9
 
 @dataclass(slots=True)
 class CorosyncOptions:
-    """What corosync.conf is to say; lines are without their section."""
+    """Settings for a lab's corosync.conf. `quorum` and `totem` contain lines for the sections of those names."""
 
     token_ms: int | None = None
-    """None: the deadtime of ha.cf, or the default if ha.cf has none."""
+    """The token timeout. None selects the deadtime in ha.cf, or the default if ha.cf has none."""
     quorum: str | None = None
-    """None: `two_node: 1` for two nodes."""
+    """The lines of the quorum section. None selects `two_node: 1` in a two-node cluster."""
     totem: str = ""
 
 
 def usual_engine() -> Engine:
-    """Raises LabError."""
+    """Return the cluster stack that the environment selects. Raises LabError if the name is unknown."""
     word = os.environ.get(ENGINE_VARIABLE) or "heartbeat"
     for engine in ENGINES:
         if word == engine:
@@ -66,12 +67,15 @@ def usual_engine() -> Engine:
 
 
 def missing() -> str:
-    """Why Corosync can't run here; empty when it can."""
+    """Return the reason why Corosync cannot run on this host, or an empty string if it can."""
     return "" if shutil.which("corosync", path="/usr/sbin") else "the command corosync (package corosync) is missing"
 
 
 def lay(node: Node, ha_cf: str, nodes: Mapping[str, Node], options: CorosyncOptions) -> str:
-    """Write Corosync's files for those of `nodes` that ha.cf names, or for all. Returns the ha.cf for them."""
+    """Write a node's Corosync files and return `ha_cf` adapted to Corosync.
+
+    The node list contains the nodes that ha.cf names, or all of `nodes` if it names none.
+    """
     lines = [(line, line.split() or [""]) for line in ha_cf.splitlines()]
     named = [name for _, words in lines if words[0] == "node" for name in words[1:]]
     deadtime = next((ha_cf_values.duration(words[1], 1) for _, words in lines if words[0] == "deadtime"), None)
@@ -81,7 +85,7 @@ def lay(node: Node, ha_cf: str, nodes: Mapping[str, Node], options: CorosyncOpti
 
 
 def write_conf(node: Node, text: str) -> None:
-    """With the key that all nodes have."""
+    """Write a node's corosync.conf and the authentication key that all lab nodes share."""
     path = node.file(CONFIGURATION)
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text)
@@ -92,7 +96,7 @@ def write_conf(node: Node, text: str) -> None:
 def corosync_conf(
     nodes: Mapping[str, Node], names: Sequence[str], token_ms: int | None, options: CorosyncOptions
 ) -> str:
-    """A node's id is its place among `nodes`, from 1."""
+    """Return a corosync.conf for the nodes in `names`. A node's id is its position in `nodes`, starting at 1."""
     (first_id, first), *others = ((number, name) for number, name in enumerate(nodes, 1) if name in names)
     text = node_list.new_conf("lab", first, [nodes[first].address])
     text = with_value(text, "nodelist.node.nodeid", str(first_id))

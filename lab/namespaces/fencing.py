@@ -1,8 +1,8 @@
-"""The lab's power switch: a Unix socket to which the lab's fence agent says whom to cut off.
+"""The lab's power switch, which serves the `fence_lab` agent over a Unix socket.
 
-One line a request, `off node1`; the answer is `ok` after the power is off, or `error REASON`. The switch does one thing
-at a time, and nothing for an agent whose node lost its power while it waited: of two nodes that fence each other at the
-same instant one survives.
+A request is one line, such as `off node1`. The reply is `ok` once the power is off, or `error REASON`. Requests are
+served one at a time, and a request is dropped if its sender lost power while waiting. If two nodes fence each other
+simultaneously, one therefore survives.
 """
 
 import socket
@@ -11,20 +11,23 @@ from collections.abc import Callable
 from pathlib import Path
 
 ANSWER_S = 5
-"""How long an agent may take to say what it wants, and to take the answer."""
+"""The timeout for reading a request and for sending the reply."""
 
 ACTIONS = ("off", "on", "reboot", "status", "list")
 
 
 class NoAnswer(Exception):
-    """Leave the agent waiting until it gives up."""
+    """Raised to leave a fence request unanswered until the agent times out."""
 
 
 class PowerSwitch:
     """Serves fence requests in a thread until it is closed."""
 
     def __init__(self, path: Path, perform: Callable[[str, str], str]) -> None:
-        """`perform(action, node)` does it and returns the answer; raises ValueError with the reason, or NoAnswer."""
+        """Start serving requests.
+
+        `perform(action, node)` executes a request and returns the reply. It may raise ValueError or `NoAnswer`.
+        """
         self._perform = perform
         self._busy = threading.Lock()
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
@@ -70,7 +73,7 @@ class PowerSwitch:
 
 
 def _is_gone(client: socket.socket) -> bool:
-    """Whether the agent at the other end has died."""
+    """Return whether the agent has closed its connection."""
     client.setblocking(False)
     try:
         return client.recv(1, socket.MSG_PEEK) == b""

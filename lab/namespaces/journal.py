@@ -1,6 +1,6 @@
-"""Reads the journal of the lab's agents: who had which resource when, and whether two ever had it at once.
+"""Reads the journal that the lab's agents write, and detects resources that were active on two nodes.
 
-A node has a resource from the begin of a start to the end of a successful stop, or to its power cut.
+A resource is active on a node from the beginning of its start until a successful stop or a power cut.
 """
 
 from dataclasses import dataclass
@@ -9,7 +9,7 @@ from pathlib import Path
 
 @dataclass(frozen=True, slots=True)
 class JournalLine:
-    """One line: seconds since boot of the machine, node, resource (`-` for the node itself), what happened."""
+    """A journal entry. `at` is in seconds since the host booted, and `resource` is `-` for a node event."""
 
     at: float
     node: str
@@ -18,7 +18,7 @@ class JournalLine:
 
 
 def read(path: Path) -> list[JournalLine]:
-    """All entries in the order in which they were written."""
+    """Return all journal entries in the order in which they were written."""
     entries = []
     for line in path.read_text().splitlines():
         at, node, resource, what = line.split()
@@ -27,7 +27,7 @@ def read(path: Path) -> list[JournalLine]:
 
 
 def double_starts(entries: list[JournalLine]) -> list[str]:
-    """A sentence for each time that a resource was started where another node still had it."""
+    """Describe each start of a resource that was still active on another node."""
     holders: dict[str, list[str]] = {}
     found = []
     for entry in entries:
@@ -50,5 +50,5 @@ def double_starts(entries: list[JournalLine]) -> list[str]:
 
 
 def starts(entries: list[JournalLine], resource: str) -> list[str]:
-    """The nodes on which a resource was started, in order."""
+    """Return the nodes on which a resource was started, in order."""
     return [entry.node for entry in entries if entry.resource == resource and entry.what == "start-end"]

@@ -1,12 +1,13 @@
-"""The lab: nodes, a switch, a shared disk, a power switch; and what it watches while faults happen.
+r"""The lab: a cluster of namespace nodes with a network switch, a shared disk and a power switch.
 
     with Lab.create(["node1", "node2"]) as lab:
-        lab.write_cluster_files(ha_cf(lab), authkeys="auth 1\\n1 sha256 secret\\n")
-        lab.boot(); lab.start()
+        lab.write_cluster_files(ha_cf, authkeys="auth 1\n1 sha256 secret\n")
+        lab.boot()
+        lab.start()
         lab["node1"].kill()
 
-A power cut takes a node's processes, mounts and addresses with it; a `journal` on the machine's own disk tells, in
-seconds since boot, what agents were told and when power was cut.
+A power cut removes a node's processes, mounts and addresses. The file `Lab.journal` on the host records agent actions
+and power cuts, with times in seconds since the host booted.
 """
 
 import contextlib
@@ -46,7 +47,7 @@ POLL_S = 0.01
 
 
 def available() -> str:
-    """Why the lab can't run here; empty when it can."""
+    """Return the reason why this host cannot run a lab, or an empty string if it can."""
     if os.geteuid() != 0:
         return "root is needed"
     for tool in ("unshare", "nsenter"):
@@ -61,12 +62,12 @@ def available() -> str:
 
 
 class KeptLab(msgspec.Struct, frozen=True):
-    """A lab that goes on without the process that made it."""
+    """The saved state of a lab that outlives the process that created it."""
 
     switch_pid: int
     client_pid: int
     nodes: dict[str, int]
-    """Node -> its process 1, 0 when it is off."""
+    """The pid of each node's init process, or 0 if the node is off."""
     devices: tuple[str, ...]
 
 
@@ -82,13 +83,14 @@ class Lab:
         kind: type[Node] = Node,
         engine: Engine | None = None,
     ) -> None:
-        """Lay the cables; nodes are off. `kept`: take over a lab that outlived the process that made it.
+        """Create the network and the nodes, which start powered off.
 
-        `engine`: that of the files which the lab writes; None: as the environment says (`corosync.ENGINE_VARIABLE`).
+        `kept` attaches to a lab that another process left running. `engine` selects the cluster stack, and defaults to
+        the environment variable `corosync.ENGINE_VARIABLE`.
         """
         self.engine = engine or corosync.usual_engine()
         self.corosync = corosync.CorosyncOptions()
-        """To be changed before the files are written."""
+        """The Corosync settings. Change them before writing the cluster files."""
         self.directory = directory
         self._kind = kind
         self.journal = directory / "journal"
@@ -101,19 +103,19 @@ class Lab:
         self.devices: list[str] = []
         self.fencings: list[tuple[float, str, str]] = []
         self.fencing_refused = ""
-        """While not empty, the power switch answers with this error."""
+        """If not empty, the power switch rejects every fence request with this error."""
         self.fencing_fails_first: list[str] = []
-        """Errors of the next requests, one for each."""
+        """The errors with which the next fence requests fail, one per request."""
         self.fencing_hangs_first = 0
-        """So many of the next requests are never answered, and nothing is done."""
+        """The number of upcoming fence requests that are neither executed nor answered."""
         self.fencing_lies_first = 0
-        """So many of the next requests are said to be done, and are not."""
+        """The number of upcoming fence requests that report success without being executed."""
         self.fencing_requests = 0
-        """How often the power switch was asked to do something, whatever came of it."""
+        """The number of on, off and reboot requests received, including failed ones."""
         self.fencing_delay_s = 0.0
-        """How long the power switch waits before it does what it is asked for."""
+        """The delay before the power switch executes a request."""
         self.fencing_late_s = 0.0
-        """How long after that it says so."""
+        """The delay between executing a fence request and replying to it."""
         self.double_mounts: list[str] = []
         for name in names:
             self.add_node(name)
@@ -126,7 +128,7 @@ class Lab:
 
     @classmethod
     def create(cls, names: Sequence[str], kind: type[Node] = Node, *, engine: Engine | None = None) -> "Lab":
-        """A lab in a new directory below the temporary directory. Raises LabError when it can't run here."""
+        """Create a lab in a new temporary directory. Raises LabError if this host cannot run one."""
         reason = available()
         if reason:
             raise LabError(f"no lab of namespaces on this machine: {reason}")
@@ -139,7 +141,7 @@ class Lab:
 
     @classmethod
     def take_over(cls, directory: Path) -> "Lab":
-        """A lab that `write_kept` left running. Raises LabError when it is gone."""
+        """Attach to a lab that `write_kept` left running. Raises LabError if it is no longer running."""
         try:
             kept = msgspec.json.decode((directory / KEPT).read_bytes(), type=KeptLab)
         except (OSError, msgspec.MsgspecError) as error:
@@ -154,11 +156,11 @@ class Lab:
         return lab
 
     def console(self, name: str) -> str:
-        """See `lab.console.on_all`."""
+        """Start the web console on all running nodes and return a login URL for the named node."""
         return console.on_all(self.nodes[name], self.nodes.values())
 
     def write_kept(self) -> None:
-        """Let the lab outlive this process, and write down what another one needs to take it over."""
+        """Let the lab outlive this process, and save the state that `take_over` needs."""
         kept = KeptLab(
             switch_pid=self._switch_pid,
             client_pid=self.client.pid,
@@ -171,7 +173,7 @@ class Lab:
         self._lifeline.release()
 
     def add_node(self, name: str, kind: type[Node] | None = None) -> Node:
-        """One more node, off. Its name is known to nodes that boot after this; the others get it at once."""
+        """Add a powered-off node and enter its name in every node's /etc/hosts."""
         number = len(self.nodes)
         node = (kind or self._kind)(
             name,
@@ -213,7 +215,7 @@ class Lab:
         detach_disks(self.directory)
         shutil.rmtree(self.directory, ignore_errors=True)
 
-    # -- what nodes find when they boot ----------------------------------------------------------------------------
+    # Node files
 
     def _install_agents(self, node: Node) -> None:
         sbin, ocf = node.file("/usr/sbin"), node.file("/usr/lib/ocf/resource.d/lab")
@@ -233,12 +235,12 @@ class Lab:
         (etc / "hostname").write_text(node.name + "\n")
 
     def write_cluster_files(self, ha_cf: str, authkeys: str, haresources: str | None = None) -> None:
-        """Put the classic three files on every node."""
+        """Write ha.cf, authkeys and optionally haresources on every node."""
         for node in self.nodes.values():
             self.write_node_files(node, ha_cf, authkeys, haresources)
 
     def write_node_files(self, node: Node, ha_cf: str, authkeys: str, haresources: str | None = None) -> None:
-        """Put the classic three files on one node, authkeys with the mode that it must have; and Corosync's."""
+        """Write ha.cf, authkeys and optionally haresources on one node, plus Corosync's files if it is the stack."""
         if self.engine == "corosync":
             ha_cf = corosync.lay(node, ha_cf, self.nodes, self.corosync)
         config = node.file("/etc/ha.d")
@@ -251,7 +253,7 @@ class Lab:
             (config / "haresources").write_text(haresources)
 
     def write_cib(self, xml: str, nodes: Iterable[str] | None = None) -> None:
-        """Lay a cib.xml where daemons find it at start, as an administrator would."""
+        """Write the cib.xml that the daemons load at startup, on the given nodes or on all nodes."""
         for name in nodes if nodes is not None else self.nodes:
             directory = self.nodes[name].file("/var/lib/pacekeeper/cib")
             directory.mkdir(parents=True, exist_ok=True)
@@ -266,9 +268,9 @@ class Lab:
             path.chmod(0o755)
 
     def shared_disk(self, size_mb: int = 32, content: str = "") -> str:
-        """A loop device with ext4 that every node sees; `content` becomes its index.html. Returns the device.
+        """Create an ext4 loop device that all nodes can access, and return its path. `content` becomes its index.html.
 
-        Raises LabError where loop devices, or the tools for them, are missing.
+        Raises LabError if loop devices or their tools are unavailable.
         """
         image = self.directory / f"{DISK}{len(self.devices)}"
         with image.open("wb") as stream:
@@ -280,7 +282,7 @@ class Lab:
         return device
 
     def shared_directory(self, content: str = "") -> Path:
-        """A directory of the machine that every node sees; `content` becomes its index.html."""
+        """Create and return a host directory that all nodes can access. `content` becomes its index.html."""
         directory = self.directory / "shared"
         directory.mkdir(exist_ok=True)
         (directory / "index.html").write_text(content)
@@ -295,22 +297,22 @@ class Lab:
                 node.boot()
 
     def start(self, names: Iterable[str] | None = None) -> None:
-        """`heartbeat start` on all nodes at once, as a rack that gets its power back. Raises CommandFailed."""
+        """Run `heartbeat start` in parallel on the given nodes or on all nodes. Raises CommandFailed."""
         chosen = [self.nodes[name] for name in (names if names is not None else self.nodes)]
         with ThreadPoolExecutor(max_workers=len(chosen)) as pool:
             for started in [pool.submit(node.start) for node in chosen]:
                 started.result()
 
     def power_cut(self, name: str) -> float:
-        """Cut a node's power; returns when, in seconds since boot of the machine."""
+        """Cut a node's power and return the time of the cut, in seconds since the host booted."""
         at = boottime()
         self.nodes[name].kill()
-        # Afterwards: what an agent wrote in its last instant is not to look like something done without power.
+        # Write the entry last, so that an agent's final entry does not appear after the power cut.
         self.note(f"{at:.2f} {name} - power-off")
         return at
 
     def note_own_end(self, name: str) -> None:
-        """Have the journal say when a node goes off by itself."""
+        """Watch a node and add a journal entry when it powers itself off."""
         process = os.pidfd_open(self.nodes[name].pid)
 
         def wait() -> None:
@@ -321,7 +323,7 @@ class Lab:
         threading.Thread(target=wait, name=f"the end of {name}", daemon=True).start()
 
     def note(self, line: str) -> None:
-        """Add a line to the journal that agents write, too."""
+        """Append a line to the agents' journal."""
         with self.journal.open("a") as stream:
             stream.write(line + "\n")
 
@@ -349,7 +351,7 @@ class Lab:
         if action in ("off", "reboot"):
             self.power_cut(name)
         if action in ("on", "reboot"):
-            # Whoever else powers it on in this instant did what was asked for.
+            # Another thread may be powering the node on, which also satisfies the request.
             with contextlib.suppress(LabError):
                 node.boot()
             if not node.is_on:
@@ -362,13 +364,13 @@ class Lab:
     # -- links -----------------------------------------------------------------------------------------------------
 
     def cut(self, sender: str, receiver: str, *, both: bool = True) -> None:
-        """Drop everything that `receiver` gets from `sender` (and the other way round with `both`)."""
+        """Drop all packets from `sender` to `receiver`. With `both`, also drop those in the other direction."""
         self._drop(sender, receiver, "drop")
         if both:
             self._drop(receiver, sender, "drop")
 
     def lose(self, sender: str, receiver: str, percent: int) -> None:
-        """Drop a share of what `receiver` gets from `sender`, at random."""
+        """Randomly drop a percentage of the packets from `sender` to `receiver`."""
         self._drop(sender, receiver, f"numgen random mod 100 < {percent} drop")
 
     def heal(self) -> None:
@@ -389,7 +391,10 @@ class Lab:
     # -- watching --------------------------------------------------------------------------------------------------
 
     def _watch_mounts(self) -> None:
-        """Two nodes that share a loop device share one superblock: damage would not show, so look at the mounts."""
+        """Record whenever two nodes have a shared disk mounted.
+
+        The nodes share one kernel and superblock, so a double mount would cause no visible corruption.
+        """
         while not self._watching.wait(POLL_S):
             for device in self.devices:
                 holders = self.at_once(lambda node, device=device: node.mounted(device))  # type: ignore[misc]
@@ -397,10 +402,10 @@ class Lab:
                     self.double_mounts.append(f"{boottime():.2f} {device} mounted on {' and '.join(holders)}")
 
     def at_once(self, has: Callable[[Node], bool]) -> list[str]:
-        """The nodes of which this is true at the same instant, or the one that was found first.
+        """Return the nodes for which `has` is true at the same time.
 
-        They are asked one after the other, between which this process may have stood still: so who had it before the
-        last one was found is asked again.
+        The nodes are checked in sequence, and this process may stall in between. Earlier matches are therefore checked
+        again whenever another node matches.
         """
         found: list[Node] = []
         for node in list(self.nodes.values()):
@@ -409,9 +414,9 @@ class Lab:
         return [node.name for node in found]
 
     def wait_for(self, what: str, condition: Callable[[], bool], timeout_s: float = HANGS_S) -> float:
-        """Poll until it holds; returns the seconds it took. Raises LabError that says what did not happen.
+        """Poll until a condition is true and return the elapsed seconds. Raises `WaitTimeout`.
 
-        What takes long to look at is looked at less often: the clusters need the processors.
+        A slow condition is polled less often, to leave CPU time for the cluster.
         """
         start = looked = time.monotonic()
         try:
@@ -421,14 +426,17 @@ class Lab:
                     raise WaitTimeout(f"after {timeout_s:.0f} s still not: {what}")
                 time.sleep(max(POLL_S, now - looked))
                 looked = time.monotonic()
-        except BaseException as error:  # that a test's time is over, too
+        except BaseException as error:  # Includes the timeout of the whole test.
             error.add_note(f"waited for: {what}\n{last_words(self.nodes.values(), self.journal)}")
             raise
         return time.monotonic() - start
 
 
 def detach_disks(directory: Path) -> None:
-    """Detach a lab's disks, as the system knows them: an interrupted start may not have noted one."""
+    """Detach a lab's loop devices.
+
+    They are found with losetup, because an interrupted setup may not have recorded them.
+    """
     if shutil.which("losetup") is None:
         return
     for image in directory.glob(f"{DISK}*"):
@@ -438,17 +446,17 @@ def detach_disks(directory: Path) -> None:
 
 
 def boottime() -> float:
-    """Seconds since the machine's boot (CLOCK_BOOTTIME), the clock of the journal."""
+    """Return the seconds since the host booted (CLOCK_BOOTTIME), as used in the journal."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 def _start_switch(lifeline: Lifeline) -> int:
-    """A process that holds the switch's network namespace; returns its pid once the namespace is there."""
+    """Start a process that holds the switch's network namespace, and return its pid once the namespace exists."""
     holder = subprocess.Popen(
         ["unshare", "--net", "sh", "-c", "read -r word && exec sleep infinity"],
         stdin=lifeline.reader,
         stdout=subprocess.DEVNULL,
-        stderr=subprocess.DEVNULL,  # a lab that is kept must not hold a pipe of whoever started it
+        stderr=subprocess.DEVNULL,  # A lab that keeps running must not hold its caller's pipe open.
         start_new_session=True,
     )
     lifeline.handed_over()

@@ -1,4 +1,4 @@
-"""What the nodes have to say when something that is waited for does not happen: soon the lab is gone with its logs."""
+"""Collects status and logs from lab nodes after a failure, before the lab is removed."""
 
 import subprocess
 from collections.abc import Iterable
@@ -12,7 +12,7 @@ ANSWER_S = 20.0
 
 
 def last_words(nodes: Iterable[Node], journal: Path) -> str:
-    """The end of the journal of all agents, and each node's status and log."""
+    """Return the end of the agents' journal, and the status and recent log of each running node."""
     told = ["--- journal", *_end(journal.read_text())]
     for node in nodes:
         logs = ["/var/log/ha-log", *([corosync.LOG] if node.is_on and node.file(corosync.LOG).exists() else [])]

@@ -1,4 +1,4 @@
-"""A pipe that ties something to the process that made it: when that process is gone, so is what it holds."""
+"""A pipe that makes a child process exit when its parent does."""
 
 import contextlib
 import os
@@ -7,34 +7,34 @@ RELEASE = b"keep\n"
 
 
 class Lifeline:
-    """The writing end stays here. Its end, by `cut` or because this process died, ends who holds the reading end."""
+    """The parent's end of a pipe. The child exits when the parent calls `cut` or dies."""
 
     def __init__(self) -> None:
         reader, writer = os.pipe()
         self.reader = reader
-        """What the other side inherits; `handed_over` closes it here."""
+        """The descriptor that the child inherits."""
         self._writer = writer
 
     def handed_over(self) -> None:
-        """The other side has its end."""
+        """Close the parent's copy of the read end after the child has inherited it."""
         os.close(self.reader)
 
     def cut(self) -> None:
-        """End the other side."""
+        """Close the pipe, which makes the child exit."""
         if self._writer >= 0:
             os.close(self._writer)
             self._writer = -1
 
     def release(self) -> None:
-        """Let the other side outlive this process."""
+        """Let the child outlive this process."""
         if self._writer >= 0:
-            with contextlib.suppress(BrokenPipeError):  # it ended by itself
+            with contextlib.suppress(BrokenPipeError):  # The child has already exited.
                 os.write(self._writer, RELEASE)
             self.cut()
 
 
 def hold(reader: int) -> None:
-    """Block until released; end this process when whoever holds the other end is gone."""
+    """Block until the parent releases this process. Exit if the parent closes the pipe instead."""
     if os.read(reader, len(RELEASE)) != RELEASE:
         os._exit(1)
     os.close(reader)

@@ -1,4 +1,4 @@
-"""The lab's switch and cables: a bridge in a namespace of its own, one veth pair for each node."""
+"""The lab's network: a bridge in its own namespace, and one veth pair for each node."""
 
 import contextlib
 import threading
@@ -12,23 +12,23 @@ BRIDGE = "switch0"
 
 
 def hardware_address(address: str) -> str:
-    """The hardware address of the node with this IPv4 address: the same after each boot, as a real card's.
+    """Return a stable MAC address for the node with this IPv4 address.
 
-    With a new one at each boot, the others would go on sending to the old one until their neighbour entries expire,
-    which takes most of a minute.
+    If the address changed at each boot, peers would use the old one for up to a minute, until their ARP entries
+    expired.
     """
     return ":".join(f"{byte:02x}" for byte in (0x02, 0x00, *ip_interface(address).ip.packed))
 
 
 class Bridge:
-    """A bridge inside the network namespace of process `holder_pid`.
+    """A bridge in the network namespace of the process `holder_pid`.
 
-    Nothing is created in the machine's own namespace. A port is named after the node's number. Several threads may
-    use it: the power switch cuts cables while a test plugs others in.
+    Nothing is created in the host's namespace. The class is thread-safe, because the power switch and a test may change
+    ports at the same time.
     """
 
     def __init__(self, holder_pid: int, *, create: bool = True, bridge: str = BRIDGE) -> None:
-        """`create` False: the bridge is there. With another name than usual it is another network."""
+        """Create the named bridge, or attach to it if `create` is false. Each bridge is a separate network."""
         self._busy = threading.RLock()
         self._netlink: Any = NetNS(f"/proc/{holder_pid}/ns/net")
         if create:
@@ -38,11 +38,11 @@ class Bridge:
         self._netlink.link("set", index=self._bridge, state="up")
 
     def second(self, *, create: bool) -> "Bridge":
-        """Another network beside this one."""
+        """Return a second, independent network in the same namespace."""
         return Bridge(self._holder_pid, create=create, bridge="switch1")
 
     def connect(self, port: str, node_pid: int, interface: str, address: str, prefix: int) -> None:
-        """Plug a cable in: `interface` in the network namespace of process `node_pid`, with an address, up."""
+        """Connect a node by creating and configuring `interface` in the network namespace of `node_pid`."""
         node: Any = NetNS(f"/proc/{node_pid}/ns/net")
         self._busy.acquire()
         try:
@@ -69,20 +69,20 @@ class Bridge:
             node.close()
 
     def set_port(self, port: str, up: bool) -> None:
-        """Pull the plug (or put it back): nothing passes in either direction from this instant."""
+        """Bring a port up or down. A port that is down passes no traffic in either direction."""
         with self._busy:
             found = self._netlink.link_lookup(ifname=port)
             if found:
                 self._netlink.link("set", index=found[0], state="up" if up else "down")
 
     def remove_port(self, port: str) -> None:
-        """Take the cable away."""
+        """Delete a node's veth pair."""
         with self._busy:
             for index in self._netlink.link_lookup(ifname=port):
                 with contextlib.suppress(NetlinkError):
-                    # It goes by itself with the namespace at its other end, sooner or later.
+                    # The kernel may already be deleting the pair together with the node's namespace.
                     self._netlink.link("del", index=index)
 
     def close(self) -> None:
-        """Close the netlink socket; the bridge goes with its namespace."""
+        """Close the netlink socket. The bridge disappears with its namespace."""
         self._netlink.close()

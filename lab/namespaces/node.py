@@ -22,17 +22,17 @@ from lab.namespaces.network import Bridge
 from lab.namespaces.root import HOME, RootPlan
 
 HANGS_S = 600.0
-"""What has not come by then never comes; a slow machine is no reason to give up."""
+"""The time after which a wait is considered hung. It is generous so that slow hosts do not cause failures."""
 INTERFACE = "eth0"
 UMASK = 0o022
-"""Of a login on a node, whatever the caller's is."""
+"""The umask of commands on a node, regardless of the caller's."""
 PREFIX = 16
 COMMANDS = Path(sysconfig.get_path("scripts"))
-"""Where our commands are installed: the bin directory of the virtual environment."""
+"""The directory in which Pacekeeper's commands are installed."""
 
 
 class LabError(RuntimeError):
-    """Something in the lab itself did not work; the message says what and where."""
+    """Raised if setting up or controlling the lab fails."""
 
 
 class WaitTimeout(LabError):
@@ -40,7 +40,7 @@ class WaitTimeout(LabError):
 
 
 class CommandFailed(LabError):
-    """A command that had to work on a node ended with another exit code than 0."""
+    """Raised if a checked command on a node exits with a non-zero status."""
 
     def __init__(self, node: str, result: "subprocess.CompletedProcess[str]") -> None:
         super().__init__(
@@ -54,20 +54,20 @@ class Node:
     """A machine of the lab. It is off until `boot`; its files survive `kill`, its processes and mounts do not."""
 
     def __init__(self, name: str, address: str, directory: Path, switch: Bridge, port: str) -> None:
-        """`port`: the switch's name for the node's cable."""
+        """`port` is the name of the node's port on the switch."""
         self.name = name
         self.address = address
         self.directory = directory
         self.extra_directories: tuple[str, ...] = ()
         self.commands = COMMANDS
-        """The directory of the commands that a login finds first: another version's can be put here."""
+        """The first directory on the node's PATH. Change it to run another version of Pacekeeper."""
         self._switch = switch
         self._port = port
         self._holder: subprocess.Popen[bytes] | None = None
         self._lifeline: Lifeline | None = None
         self._pid = 0
         self._power = threading.RLock()
-        """One thread at a time changes whether the node is on: a test, or the power switch for a fence agent."""
+        """Serialises power changes, which both the test and the power switch's threads make."""
 
     @property
     def is_on(self) -> bool:
@@ -77,27 +77,27 @@ class Node:
         return self._pid != 0 and Path(f"/proc/{self._pid}/ns/pid").exists()
 
     def outlive(self) -> None:
-        """Let the node go on when this process ends."""
+        """Keep the node running after this process exits."""
         if self._lifeline is not None:
             self._lifeline.release()
 
     def adopt(self, pid: int) -> None:
-        """Take over a node that was to outlive the process that booted it; `pid` is its process 1."""
+        """Attach to a node that another process left running. `pid` is the node's init process."""
         self._pid = pid
 
     @property
     def pid(self) -> int:
-        """Process 1 of the node, as the machine numbers it. Raises LabError when the node is off."""
+        """The host pid of the node's init process. Raises LabError if the node is off."""
         if not self.is_on:
             raise LabError(f"{self.name} is off")
         return self._pid
 
     def file(self, path: str) -> Path:
-        """Where a file of the node's /etc, /usr or /var lies in the lab; readable when the node is off, too."""
+        """Return the host path of a file in the node's /etc, /usr or /var. It is readable even if the node is off."""
         return self.directory / path.lstrip("/")
 
     def boot(self) -> None:
-        """Power on: namespaces, mounts, network. No daemon is started. Raises LabError."""
+        """Create the node's namespaces, mounts and network, without starting any daemon. Raises LabError."""
         with self._power:
             if self.is_on:
                 raise LabError(f"{self.name} is on already")
@@ -114,7 +114,7 @@ class Node:
         holder = self._unshare(plan)
         children = Path(f"/proc/{holder.pid}/task/{holder.pid}/children").read_text().split()
         self._pid = int(children[-1])
-        self._holder = holder  # from now on the node is on, for whoever looks meanwhile
+        self._holder = holder  # Other threads now see the node as powered on.
         self._switch.connect(self._port, self._pid, INTERFACE, self.address, PREFIX)
 
     def _unshare(self, plan: Path) -> "subprocess.Popen[bytes]":
@@ -166,7 +166,7 @@ class Node:
     # -- power and faults ------------------------------------------------------------------------------------------
 
     def kill(self) -> None:
-        """Power cut: the link goes down, every process (resources too) dies, mounts and addresses vanish."""
+        """Cut the node's power: take its link down, kill all its processes, and discard its mounts and addresses."""
         with self._power:
             if self.is_on:
                 self._cut_power()
@@ -179,7 +179,7 @@ class Node:
         self._clear()
 
     def _clear(self) -> None:
-        """Take away what is left of a node that has no power any more."""
+        """Release the pipe and switch port of a node that is off."""
         if self._lifeline is not None:
             self._lifeline.cut()
         self._switch.remove_port(self._port)
@@ -187,7 +187,7 @@ class Node:
         self._pid = 0
 
     def reboot(self) -> None:
-        """A power cut and power on again; daemons are not started."""
+        """Power-cycle the node without starting its daemons."""
         self.kill()
         self.boot()
 
@@ -200,10 +200,10 @@ class Node:
         self._switch.set_port(self._port, up=True)
 
     def processes(self) -> Iterator[tuple[int, list[str]]]:
-        """(pid as the machine numbers it, command line) of every process of the node but process 1; none when off."""
+        """Yield the host pid and command line of each of the node's processes except init."""
         try:
             namespace = os.readlink(f"/proc/{self.pid}/ns/pid")
-        except FileNotFoundError:  # its power was cut in this instant
+        except FileNotFoundError:  # The node has just lost power.
             return
         for entry in Path("/proc").iterdir():
             if not entry.name.isdigit() or int(entry.name) == self._pid:
@@ -215,7 +215,7 @@ class Node:
                 continue
 
     def daemon_pids(self, daemon: str) -> list[int]:
-        """Processes of `heartbeat`, `crmd`, `lrmd`, `pengine` or `corosync` on this node."""
+        """Return the pids of `heartbeat`, `crmd`, `lrmd`, `pengine` or `corosync` on this node."""
         found = []
         for pid, command in self.processes():
             module = command[command.index("-m") + 1].partition(".")[0] if "-m" in command[:-1] else ""
@@ -224,7 +224,7 @@ class Node:
         return sorted(found)
 
     def kill_daemon(self, daemon: str) -> int:
-        """SIGKILL one daemon (the oldest process of that name); returns its pid. Raises LabError when it is absent."""
+        """Kill the oldest process of a daemon and return its pid. Raises LabError if the daemon is not running."""
         pids = self.daemon_pids(daemon)
         if not pids:
             raise LabError(f"{daemon} does not run on {self.name}")
@@ -232,7 +232,7 @@ class Node:
         return pids[0]
 
     def pause(self, daemon: str | None = None) -> None:
-        """SIGSTOP one daemon, or everything on the node."""
+        """Send SIGSTOP to one daemon, or to all processes on the node."""
         self._signal(signal.SIGSTOP, daemon)
 
     def resume(self, daemon: str | None = None) -> None:
@@ -246,8 +246,10 @@ class Node:
                 os.kill(pid, number)
 
     def _own_pids(self) -> list[int]:
-        """All but the commands that the lab itself runs here: each of those has a parent outside, which would stop
-        with it, and go on waiting for ever."""
+        """Return the node's pids, except for commands that the lab started from outside.
+
+        Pausing such a command would also stop its parent on the host, which would never be resumed.
+        """
         pids = [pid for pid, _ in self.processes()]
         inside = {self.pid, *pids}
         return [pid for pid in pids if _parent(pid) in inside]
@@ -255,12 +257,12 @@ class Node:
     # -- commands --------------------------------------------------------------------------------------------------
 
     def command(self, argv: Sequence[str]) -> list[str]:
-        """The command line that runs `argv` on this node, in its home directory."""
-        # --wd alone is the directory of process 1; one that is named would be the machine's.
+        """Return the command line that runs `argv` in this node's home directory."""
+        # Without an argument, --wd uses the directory of the node's init. A path would be resolved on the host.
         return ["nsenter", "--target", str(self.pid), "--all", "--wd", "--", *argv]
 
     def environment(self) -> dict[str, str]:
-        """What a login on the node would have: our commands on the path, nothing of the caller's."""
+        """Return a clean login environment for the node, with Pacekeeper's commands on the PATH."""
         return {
             "PATH": f"{self.commands}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
             "HOME": HOME,
@@ -277,7 +279,7 @@ class Node:
         stdin: str = "",
         env: Mapping[str, str] | None = None,
     ) -> "subprocess.CompletedProcess[str]":
-        """Run a command on the node. Raises CommandFailed when it has to work (`check`) and does not."""
+        """Run a command on the node. With `check`, raise CommandFailed if it exits with a non-zero status."""
         result = subprocess.run(
             self.command(argv),
             input=stdin,
@@ -305,17 +307,17 @@ class Node:
         )
 
     def start(self) -> None:
-        """`heartbeat start`."""
+        """Run `heartbeat start` on the node."""
         self.run(["heartbeat", "start"])
 
     def stop(self, timeout: float = HANGS_S) -> None:
-        """`heartbeat stop`: leave in good order. A Corosync below it goes too, as with `crm cluster stop`."""
+        """Leave the cluster cleanly with `heartbeat stop`. Also stop Corosync if it is the cluster stack."""
         self.run(["heartbeat", "stop"], timeout=timeout)
         if self.daemon_pids("corosync") and kept_engine(self.directories().state) == "corosync":
             self.run([sys.executable, "-Ic", "from heartbeat.corosync import service; service.stop()"], timeout=timeout)
 
     def directories(self) -> NodeDirectories:
-        """The node's directories as seen from outside, for the client API."""
+        """Return the host paths of the node's directories, for use with the client API."""
         inside = Path(f"/proc/{self.pid}/root")
         return NodeDirectories(
             config=inside / "etc/ha.d",
@@ -347,7 +349,7 @@ class Node:
 
 
 def _parent(pid: int) -> int:
-    """Of a process; 0 when it is gone."""
+    """Return the parent pid of a process, or 0 if the process has exited."""
     try:
         text = Path(f"/proc/{pid}/stat").read_text()
     except OSError:

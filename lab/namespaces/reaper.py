@@ -1,4 +1,4 @@
-"""Process 1 of a lab node: mounts, says that it is ready, then only reaps. Its death is the node's power cut.
+"""The init process of a lab node, which sets up mounts and reaps orphans. Killing it cuts the node's power.
 
 usage: python -m lab.namespaces.reaper PLAN.json READY_FD LIFELINE_FD
 """
@@ -16,7 +16,7 @@ from lab.namespaces.root import RootPlan, prepare
 
 
 def main() -> None:
-    """Prepare the node; reap until SIGTERM, or until the lab that made the node is gone."""
+    """Prepare the node, then reap children until SIGTERM arrives or the lab's process exits."""
     plan_file, ready, lifeline = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
     prepare(msgspec.json.decode(Path(plan_file).read_bytes(), type=RootPlan))
     awaited = {signal.SIGCHLD, signal.SIGTERM}

@@ -1,10 +1,11 @@
-"""Machines of the lab that only run services.
+"""Adds remote nodes to a lab.
 
-    machine = add_machine(lab, "db7")      # after `write_cluster_files` and `write_cib`, which are for members
-    machine.boot(); machine.start()
+    machine = add_machine(lab, "db7")      # after write_cluster_files and write_cib, which apply to members
+    machine.boot()
+    machine.start()
     lab["node1"].run(["crm", "configure", "load", "update", "-"], stdin=machine.lines())
 
-The lab's power switch knows them like its other nodes, so `lab.start` has to be told the names of the members.
+Remote nodes are listed in `lab.nodes` so that they can be fenced. Pass the members' names to `lab.start` explicitly.
 """
 
 from __future__ import annotations
@@ -28,14 +29,14 @@ _CONFIG = "/etc/ha.d"
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """A node of the lab with the files of a remote machine."""
+    """A lab node that is set up as a remote node."""
 
     lab: Lab
     node: Node
     fingerprint: str
 
     def lines(self, more: str = "") -> str:
-        """What the configuration needs, for `crm configure`; `more` goes on in the line of the connection."""
+        """Return the node entry and connection resource in crm syntax. `more` follows the resource's parameters."""
         name = self.node.name
         return (
             f"{self.entry()}\n"
@@ -43,11 +44,11 @@ class Machine:
         )
 
     def entry(self) -> str:
-        """The line of the node alone, as a guest needs it."""
+        """Return only the node entry in crm syntax, as needed for a guest node."""
         return f"node {self.node.name}:remote attributes {CERTIFICATE_ATTRIBUTE}={self.fingerprint}"
 
     def boot(self) -> None:
-        """Power on, unless it is."""
+        """Power on the node if it is off."""
         if not self.node.is_on:
             self.node.boot()
 
@@ -63,7 +64,7 @@ class Machine:
         self.lab.wait_for(f"{DAEMON} listens on {self.node.name}", lambda: self.log().count(" [started]") > before)
 
     def stop(self, timeout: float = HANGS_S) -> None:
-        """Stop the daemon in good order, and wait for its end. Raises LabError."""
+        """Stop the daemon cleanly and wait until it exits. Raises LabError."""
         process = os.pidfd_open(self.node.daemon_pids(DAEMON)[0])
         try:
             signal.pidfd_send_signal(process, signal.SIGTERM)
@@ -73,13 +74,13 @@ class Machine:
             os.close(process)
 
     def log(self) -> str:
-        """What daemon and executor have written."""
+        """Return the log of `remoted` and its executor."""
         file = self.node.file(LOG)
         return file.read_text(errors="replace") if file.exists() else ""
 
 
 def add_machine(lab: Lab, name: str, kind: type[Node] | None = None) -> Machine:
-    """One more node, off, with a certificate. The nodes that have a ha.cf get the authority."""
+    """Add a powered-off remote node with a certificate, and install the certificate authority on the members."""
     config = lab.directory / "authority"
     provide_authority(config)
     authority = {path.name: path.read_bytes() for path in (config / DIRECTORY).iterdir()}

@@ -1,9 +1,9 @@
-"""What a node's process 1 mounts before anything runs, so that a node has files of its own.
+"""Sets up the private file systems of a lab node.
 
-/etc, /usr, /var, the home directories and the usual places for data are overlays: the machine's files below, the
-node's own on top, kept in the lab's directory over power cuts. /run and /dev/shm are empty after each boot. /proc and
-/sys show the node's processes and interfaces only. Of the rest of the machine a node can only read, except /tmp and the
-directory for temporary files in which the lab is: all nodes and the machine share those.
+/etc, /usr, /var, the home directories and the usual data directories are overlays on the host's files. Their upper
+layers are in the lab's directory and survive power cuts. /run and /dev/shm are empty after each boot. /proc and /sys
+show only the node's processes and interfaces. /tmp and the temporary directory that contains the lab are shared with
+the host. Everything else is read-only.
 """
 
 import contextlib
@@ -17,11 +17,11 @@ import msgspec
 
 OVERLAID = ("etc", "usr", "var")
 OVERLAID_IF_POSSIBLE = ("root", "home", "srv", "opt", "mnt", "media")
-"""Left out where something is mounted in them, which an overlay would hide, or where the lab's own directory is."""
+"""Directories that are overlaid unless they contain a mount point or the lab's own directory."""
 OWN_STATE = ("var/lib/pacekeeper", "var/log/pacekeeper")
-"""What a node of a cluster has there is not for the lab's nodes, if this machine is one."""
+"""Host directories that are hidden from lab nodes, in case the host is itself a cluster node."""
 CONFIGURATION = "etc/ha.d"
-"""Written from outside while a node runs: its overlay heeds that where the directory was there from the beginning."""
+"""The host writes here while the node runs. The overlay shows those writes only if the directory existed at boot."""
 HOME = "/root"
 SHARED = "/tmp"
 
@@ -31,31 +31,31 @@ _MS_RDONLY, _MS_REMOUNT, _MS_BIND = 0x1, 0x20, 0x1000
 _MOUNT_OPTIONS = {
     "nosuid": 0x2, "nodev": 0x4, "noexec": 0x8, "noatime": 0x400, "nodiratime": 0x800, "relatime": 1 << 21,
 }  # fmt: skip
-"""What a change of a mount has to say again."""
+"""The mount flags that a remount must repeat to preserve them."""
 _MS_REC = 0x4000
 _MS_PRIVATE = 1 << 18
 _MS_NOSUID_NODEV = 0x2 | 0x4
 
 
 class RootPlan(msgspec.Struct, frozen=True):
-    """What to mount; written by the lab, read by process 1."""
+    """The host name and mounts that the lab passes to a node's init process."""
 
     hostname: str
     directory: str
     """The node's directory in the lab: holds `etc`, `usr`, `var` (upper layers) and `work`."""
     directories: tuple[str, ...] = ()
-    """Made inside when missing: mount points, document roots."""
+    """Directories to create on the node, such as mount points and document roots."""
 
 
 class MountFailed(OSError):
-    """A mount was refused; says which and why."""
+    """Raised if the mount system call fails."""
 
     def __init__(self, source: str, target: str, kind: str, code: int) -> None:
         super().__init__(code, f"cannot mount {source} ({kind}) on {target}: {os.strerror(code)}")
 
 
 def prepare(plan: RootPlan) -> None:
-    """Make this mount and UTS namespace the node's. Raises MountFailed."""
+    """Set up the node's mounts and host name in the current namespaces. Raises MountFailed."""
     _mount("none", "/", "", _MS_REC | _MS_PRIVATE)
     base = Path(plan.directory)
     overlaid = [*OVERLAID, *(name for name in OVERLAID_IF_POSSIBLE if _can_be_overlaid(f"/{name}", base))]
@@ -70,7 +70,7 @@ def prepare(plan: RootPlan) -> None:
         _mount("overlay", f"/{name}", "overlay", 0, f"lowerdir=/{name},upperdir={upper},workdir={work}")
     _mount("tmpfs", "/run", "tmpfs", _MS_NOSUID_NODEV, "mode=755")
     _mount("proc", "/proc", "proc", 0)
-    if _SYSRQ.exists():  # sbd and others reboot by it, and no namespace contains that
+    if _SYSRQ.exists():  # Programs such as sbd use this file to reboot, which would reboot the host.
         _mount("/dev/null", str(_SYSRQ), "", _MS_BIND)
     _mount("sysfs", "/sys", "sysfs", 0)
     if Path("/dev/shm").is_dir():
@@ -79,7 +79,7 @@ def prepare(plan: RootPlan) -> None:
     for directory in ("/run/lock", *plan.directories):
         Path(directory).mkdir(parents=True, exist_ok=True)
     _only_read_the_rest({f"/{name}" for name in overlaid}, {SHARED, str(base.parent.parent)})
-    # Commands that are run on the node begin where its process 1 is.
+    # Commands on the node inherit the working directory of its init process.
     os.chdir(HOME)
 
 
@@ -96,13 +96,13 @@ def _only_read_the_rest(own: set[str], shared: set[str]) -> None:
         if any(_is_below(point, place) for place in (*own, *shared, *_OWN)):
             continue
         kept = sum(flag for name, flag in _MOUNT_OPTIONS.items() if name in options)
-        # Some kinds refuse it, such as those that mount others when somebody looks.
+        # Some file systems, such as autofs, cannot be remounted.
         with contextlib.nullcontext() if point == "/" else contextlib.suppress(MountFailed):
             _mount("none", point, "", _MS_REMOUNT | _MS_BIND | _MS_RDONLY | kept)
 
 
 def _mounts() -> list[tuple[str, list[str]]]:
-    """Where something is mounted, and with which options. Source: proc_pid_mountinfo(5)."""
+    """Return each mount point with its options. Source: proc_pid_mountinfo(5)."""
     lines = [line.split(" ") for line in Path("/proc/self/mountinfo").read_text().splitlines()]
     return [(re.sub(r"\\(\d{3})", lambda code: chr(int(code[1], 8)), line[4]), line[5].split(",")) for line in lines]
 

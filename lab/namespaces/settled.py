@@ -1,4 +1,4 @@
-"""What must hold once all faults of a lab are made good: one DC, equal replicas, all resources once, quiet daemons."""
+"""Checks that a lab cluster has recovered: one DC, identical CIBs, each resource active once, and stable daemons."""
 
 import hashlib
 import re
@@ -20,52 +20,52 @@ from lab.observer import placements
 LOG = "/var/log/ha-log"
 POLL_S = 0.2
 QUIET_S = 2.5
-"""How long daemons are watched for one that dies again and again."""
+"""How long the daemons are watched to detect a crash loop."""
 
 ALARMS = re.compile(r"Traceback|AssertionError|critical: .*(defect|mistake)|ended: exit code (?!0\b)")
 
 
 @dataclass(frozen=True, slots=True)
 class NodeReport:
-    """What one node says of itself."""
+    """The cluster state and CIB that one node reports."""
 
     state: ClusterState
     xml: bytes
 
     @property
     def digest(self) -> str:
-        """Of the document, as it is kept."""
+        """The SHA-256 digest of the node's CIB."""
         return hashlib.sha256(self.xml).hexdigest()
 
 
 class NotSettled(AssertionError):
-    """Something that must hold does not; the message says what."""
+    """Raised if the cluster fails a recovery check."""
 
 
 class Judge:
-    """Looks at a lab from outside. Each check raises NotSettled."""
+    """Checks a lab cluster from outside. Each check raises `NotSettled` if it fails."""
 
     def __init__(
         self, lab: Lab, resources: tuple[str, ...], operator: Callable[[], None], members: Sequence[str] = ()
     ) -> None:
-        """`operator` is called again and again while the cluster is waited for: he starts nodes that were fenced."""
+        """`operator` is called repeatedly during each wait, to restart nodes that were fenced."""
         self._lab = lab
         self._members = list(members or lab.nodes)
-        """The other nodes of the lab are remote nodes."""
+        """The names of the cluster members. The lab's other nodes are remote nodes."""
         self._operator = operator
         self._resources = resources
         self._log_read = dict.fromkeys(lab.nodes, 0)
 
     def await_cluster(self, timeout_s: float) -> float:
-        """Wait until all nodes are in one view under one DC that is idle, with equal replicas; seconds it took."""
+        """Wait until all members share one view, one idle DC and the same CIB. Return the elapsed seconds."""
         return self._await(self._cluster_trouble, timeout_s)
 
     def await_resources(self, timeout_s: float) -> float:
-        """Wait until each resource is active on exactly one node, in truth and in the CIB; seconds it took."""
+        """Wait until each resource runs on exactly one node and the CIB agrees. Return the elapsed seconds."""
         return self._await(lambda: self._cluster_trouble() or self._resource_trouble(), timeout_s)
 
     def check_quiet(self) -> None:
-        """No daemon may be replaced any more."""
+        """Check that no daemon restarts within `QUIET_S`."""
         before = self._daemons()
         time.sleep(QUIET_S)
         after = self._daemons()
@@ -77,7 +77,7 @@ class Judge:
         return self._lab[name].file(LOG if name in self._members else remote_machines.LOG)
 
     def check_logs(self) -> None:
-        """No log may hold a traceback, or a daemon's end by an error of its own, that was not there before."""
+        """Check that no traceback, internal error or daemon crash has been logged since the previous call."""
         found = []
         for name in self._lab.nodes:
             path = self.log_file(name)
@@ -88,13 +88,13 @@ class Judge:
             raise NotSettled("\n".join(["logs tell of defects:", *found]))
 
     def check_journal(self) -> None:
-        """No resource may have been started where another node had it, no disk mounted twice."""
+        """Check that no resource was active on two nodes and no disk was mounted twice."""
         found = double_starts(read(self._lab.journal)) + self._lab.double_mounts
         if found:
             raise NotSettled("\n".join(found))
 
     def check_options(self, names: list[str]) -> None:
-        """Cluster options whose change was acknowledged must be there."""
+        """Check that the CIB contains the cluster options whose changes were acknowledged."""
         _, replica = next(iter(self._replicas().items()))
         missing = [name for name in names if f'name="{name}"'.encode() not in replica.xml]
         if missing:

@@ -1,8 +1,7 @@
-"""A node whose process 1 is a real systemd: it boots into heartbeat.service, and can shut itself down.
+"""A lab node that runs a real systemd, starts heartbeat.service at boot, and can shut itself down.
 
-Its files are those of this machine below and its own on top, as every node's; /root, /opt, /srv and /mnt are its own
-alone. Of the units that are enabled here it knows nothing. What it does reaches neither this machine's systemd nor its
-kernel.
+Like other nodes, it overlays the host's files, but /root, /opt, /srv and /mnt start empty. It does not inherit the
+host's enabled units, and it does not affect the host's systemd or kernel.
 """
 
 import os
@@ -21,10 +20,10 @@ ROOT = Path(__file__).parents[2]
 SYSTEMD = Path("/lib/systemd/systemd")
 BUS = Path("/lib/systemd/system/dbus.socket")
 CGROUP = Path("/sys/fs/cgroup/systemd")
-"""systemd wants a hierarchy of this name; where the machine has none, its own can't be made in a namespace."""
+"""The cgroup hierarchy that systemd requires. It must exist on the host, because a namespace cannot create it."""
 UNIFIED = CGROUP.parent / "unified"
 _ENABLED_BY_PACKAGES = Path("/var/lib/systemd/deb-systemd-helper-enabled")
-"""Has the name of each link that a package made below /etc/systemd/system, whatever became of it here."""
+"""Debian's record of the links that packages created under /etc/systemd/system, including links removed since."""
 PATH = f"{COMMANDS}:/usr/sbin:/usr/bin:/sbin:/bin"
 
 _BOOT = """\
@@ -80,29 +79,32 @@ _MASKED = (
     "systemd-logind.service", "systemd-modules-load.service", "systemd-random-seed.service", "systemd-sysctl.service",
     "systemd-sysusers.service", "systemd-timesyncd.service", "systemd-update-utmp.service",
 )  # fmt: skip
-"""What would set up the kernel, which is this machine's, or is of no use here. An empty unit file masks a unit."""
+"""Units that would configure the host's kernel or are useless in a lab. An empty unit file masks each of them."""
 BARE: Mapping[str, str | None] = {
     "multi-user.target": "[Unit]\nRequires=basic.target\nAfter=basic.target\n",
     "heartbeat.service": None,
     "heartbeat.service.d/path.conf": None,
 }
-"""Units of a machine that has nothing of ours, and starts nothing at boot."""
+"""The units of a node that has no Pacekeeper installation and starts no service at boot."""
 
 
 def unavailable() -> str:
-    """Why no such node can be booted here; empty where it can."""
+    """Return the reason why this host cannot boot systemd nodes, or an empty string if it can."""
     if not (SYSTEMD.exists() and BUS.exists() and CGROUP.is_dir()):
         return "needs systemd, dbus and the cgroup hierarchy of systemd"
     return available()
 
 
 class SystemdNode(Node):
-    """It has to be told its units once, before its first boot. The lab's directory is /lab inside, too."""
+    """A lab node that boots systemd and mounts the lab's directory at /lab.
+
+    Call `install_units` before its first boot.
+    """
 
     def install_units(self, units: Mapping[str, str | None]) -> None:
-        """Write files below /etc/systemd/system, beside those that let it boot into heartbeat.service.
+        """Write `units` under /etc/systemd/system, together with the default units that start heartbeat.service.
 
-        None: one of those is not written.
+        A value of None omits a default unit.
         """
         files: dict[str, str | None] = {
             **dict.fromkeys(_MASKED, ""),
@@ -120,7 +122,7 @@ class SystemdNode(Node):
             path.write_text(content, encoding="utf-8")
 
     def enable_as_packaged(self, package: str) -> None:
-        """Enable, before the first boot, the units that a Debian package of this machine enables when it comes."""
+        """Enable the units that installing a Debian package would enable. Call this before the first boot."""
         for file in map(Path, Path(f"/var/lib/dpkg/info/{package}.list").read_text(encoding="utf-8").splitlines()):
             links = _ENABLED_BY_PACKAGES / f"{file.name}.dsh-also"
             if not (file.parent.match("lib/systemd/system") and links.exists()):
@@ -130,28 +132,28 @@ class SystemdNode(Node):
                 link = self.directory / "units" / name
                 if (_ENABLED_BY_PACKAGES / name).exists() and not link.is_symlink():
                     link.parent.mkdir(parents=True, exist_ok=True)
-                    also = file.with_name(name.name)  # a unit enables others with it; an alias has no file
+                    also = file.with_name(name.name)  # A unit listed in Also= has its own file, but an alias does not.
                     link.symlink_to(also if also.exists() else file)
 
     def file(self, path: str) -> Path:
-        """As of any node."""
+        """Return the host path of one of the node's files."""
         return self.directory / "own" / path.lstrip("/")
 
     def start(self) -> None:
-        """Have heartbeat.service started, unless the boot has done it."""
+        """Start heartbeat.service if it is not already running."""
         self.run(["systemctl", "start", "heartbeat"])
 
     def has_booted(self) -> bool:
-        """Whether its systemd takes orders."""
+        """Return whether systemd has reached basic.target."""
         return self.run(["systemctl", "is-active", "basic.target"], check=False).returncode == 0
 
     def wait_off(self) -> None:
-        """Wait until it has shut itself down."""
+        """Wait until the node has shut itself down."""
         assert self._holder is not None
         self._holder.wait(timeout=HANGS_S)
 
     def kill(self) -> None:
-        """As of any node; also clears up after one that has shut itself down."""
+        """Cut the node's power, or clean up if it has already shut itself down."""
         with self._power:
             if self.is_on:
                 self._cut_power()
@@ -159,7 +161,7 @@ class SystemdNode(Node):
                 self._clear()
 
     def runs(self, unit: str) -> bool:
-        """Whether a service of this name has any process; asks the kernel, not systemd."""
+        """Return whether a service's cgroup contains any process, without asking systemd."""
         template, instance, _ = unit.partition("@")
         inside = "system-" + template.replace("-", "\\x2d") + ".slice/" if instance else ""
         try:
@@ -169,17 +171,18 @@ class SystemdNode(Node):
 
     @cached_property
     def _groups(self) -> list[Path]:
-        """Its control groups, below those of this process, in every hierarchy that needs no settings.
+        """The node's cgroups, one under this process's cgroup in each hierarchy that needs no configuration.
 
-        In one that it shared with other nodes, their units of the same name would be one to systemd. The last is the
-        one in which systemd finds the processes of a unit.
+        If nodes shared a cgroup, systemd would confuse their units of the same name. The last entry is the cgroup in
+        which systemd tracks a unit's processes.
         """
         name = f"{self.directory.parent.name}-{self.name}"
         found = []
         for line in Path("/proc/self/cgroup").read_text(encoding="ascii").splitlines():
             _, controllers, path = line.split(":", 2)
             hierarchy = CGROUP.parent / (controllers.removeprefix("name=") or "unified")
-            if hierarchy.is_dir() and not controllers.startswith("cpu"):  # a new group there has no real-time class
+            # A new cpu cgroup does not allow real-time scheduling.
+            if hierarchy.is_dir() and not controllers.startswith("cpu"):
                 found.append(hierarchy / path.lstrip("/") / name)
         return sorted(found, key=lambda group: (group.is_relative_to(UNIFIED), group.is_relative_to(CGROUP)))
 
@@ -224,10 +227,10 @@ class SystemdNode(Node):
 
 
 def _remove(group: Path) -> bool:
-    """Whether this cgroup and those in it are gone."""
+    """Try to remove a cgroup and its children, and return whether that succeeded."""
     try:
         for directory, _, _ in os.walk(group, topdown=False):
             os.rmdir(directory)
-    except OSError:  # its last processes are still ending
+    except OSError:  # Its last processes are still exiting.
         return False
     return True
