@@ -65,14 +65,14 @@ class InNamespaces:
         if not node.is_on:
             raise LabError(f"{node.name} is off")
         if node is self._lab.client:
-            raise LabError("the client is no node of the cluster")
+            raise LabError("the client is not a cluster node")
         self._lab.power_cut(node.name)
         self._lab.write_kept()
 
     def start(self, name: str) -> None:
         node = self._node(name)
         if node is self._lab.client:
-            raise LabError("the client is no node of the cluster")
+            raise LabError("the client is not a cluster node")
         if not node.is_on:
             node.boot()
         node.start()
@@ -111,7 +111,7 @@ def full_name(name: str, known: Iterable[str]) -> str:
     for each in known:
         if name in (each, each.partition(".")[0]):
             return each
-    raise LabError(f"no node {name}; there are {', '.join(known)}")
+    raise LabError(f"unknown node {name}; the nodes are {', '.join(known)}")
 
 
 def find() -> list[Path]:
@@ -132,13 +132,13 @@ def main() -> int:
     words = sys.argv[1:]
     directories = find()
     if words == ["list"]:
-        sys.stdout.write("".join(f"{path}\n" for path in directories) or "no cluster goes on running\n")
+        sys.stdout.write("".join(f"{path}\n" for path in directories) or "no lab cluster is running\n")
         return 0
     if not (words in (["stop"],) or (words[:1] == ["enter"] and len(words) > 1) or _names_node(words)):
         sys.stderr.write((__doc__ or "").partition("\n\n")[2])
         return 2
     if not directories:
-        sys.stderr.write("lab: no cluster goes on running; `./run demo --keep` leaves one\n")
+        sys.stderr.write("lab: no lab cluster is running; start one with './run demo --keep'\n")
         return 1
     try:
         return act(directories[0], words)
@@ -155,7 +155,7 @@ def act(directory: Path, words: list[str]) -> int:
     """Run a subcommand on the cluster in `directory`. Raises LabError."""
     if words == ["stop"]:
         stop(directory)
-        sys.stdout.write(f"ended; {directory} is removed\n")
+        sys.stdout.write(f"stopped the cluster and removed {directory}\n")
         return 0
     cluster = take_over(directory)
     if words[0] == "enter":
@@ -173,7 +173,7 @@ def act(directory: Path, words: list[str]) -> int:
         sys.stdout.write(f"{words[1]} is off\n")
     else:
         cluster.start(words[1])
-        sys.stdout.write(f"{words[1]} is on, and heartbeat is started there\n")
+        sys.stdout.write(f"{words[1]} is on, and its cluster services are started\n")
     return 0
 
 

@@ -98,7 +98,7 @@ class LoopbackCluster:
                 except ProcessLookupError:
                     continue
             if time.monotonic() > deadline:
-                raise LabError(f"processes of {node} do not end: {', '.join(map(str, pids))}")
+                raise LabError(f"cannot kill these processes of {node}: {', '.join(map(str, pids))}")
             time.sleep(0.002)
         # /run is empty after a power cut.
         for path in self.directories(node).run.glob("*"):
@@ -168,9 +168,10 @@ class LoopbackStage(LoopbackCluster):
     """The demo's two nodes, each with its own web server."""
 
     left_out: tuple[str, ...] = (
-        f"no service address that moves: each node's web server opens {SERVICE} when it is that node's turn",
+        f"no virtual IP: the web server of the active node listens on {SERVICE}",
         "no shared disk: each node has its own copy of the page, and Filesystem is not used",
-        "nodes share this machine's name, processes and clock; a power cut kills a node's processes",
+        "the nodes share this machine's host name, process table and clock; a power cut is simulated by "
+        "killing processes",
     )
     nodes = NODES
 
@@ -193,7 +194,7 @@ class LoopbackStage(LoopbackCluster):
         try:
             stage.web_port = msgspec.json.decode((directory / KEPT).read_bytes(), type=KeptLoopback).web_port
         except (OSError, msgspec.MsgspecError) as error:
-            raise LabError(f"{directory} holds no cluster that goes on running: {error}") from error
+            raise LabError(f"{directory} does not contain a running cluster: {error}") from error
         return stage
 
     def _lay_service(self, example: Path, name: str) -> None:
@@ -263,11 +264,11 @@ class LoopbackStage(LoopbackCluster):
         """Leave the cluster running and return instructions for using and stopping it."""
         (self.directory / KEPT).write_bytes(msgspec.json.encode(KeptLoopback(self.web_port)))
         return (
-            "The cluster goes on running.\n"
-            "  ./run lab enter node1     a shell in which crm, crm_mon and all tools speak to node1\n"
-            f"  http://{SERVICE}:{self.web_port}/  the service\n"
-            "  ./run lab kill node1      kills its processes; ./run lab start node1 brings it back\n"
-            "  ./run lab stop            ends it and cleans up\n"
+            f"The cluster is still running and serves http://{SERVICE}:{self.web_port}/\n"
+            "  ./run lab enter node1     # open a shell in which crm and the other tools connect to node1\n"
+            "  ./run lab kill node1      # kill the processes of node1\n"
+            "  ./run lab start node1     # start node1 again\n"
+            "  ./run lab stop            # stop and remove the cluster\n"
         )
 
 
@@ -289,4 +290,4 @@ def free_port(addresses: tuple[str, ...]) -> int:
         finally:
             for each in sockets:
                 each.close()
-    raise LabError(f"loopback addresses can't be used: {reason}")
+    raise LabError(f"cannot use the loopback addresses: {reason}")

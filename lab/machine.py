@@ -45,7 +45,7 @@ class Machine:
         """Boot the node and, if Pacekeeper is installed, wait until heartbeat is active."""
         self._node.boot()
         if self._is_bare:
-            wait_for("it has booted", lambda: self.run("systemctl", "is-active", "basic.target").returncode == 0)
+            wait_for("the node has booted", lambda: self.run("systemctl", "is-active", "basic.target").returncode == 0)
             return
         wait_for("heartbeat runs", lambda: self.run("systemctl", "is-active", "heartbeat").returncode == 0)
 
@@ -56,7 +56,7 @@ class Machine:
     def configure(self, configuration: str) -> None:
         """Load a configuration in crm syntax, retrying until the cluster accepts it."""
         wait_for(
-            "the configuration is taken",
+            "the configuration is accepted",
             lambda: self.run("crm", "configure", "load", "update", "-", stdin=configuration).returncode == 0,
         )
 
@@ -80,5 +80,5 @@ def wait_for(what: str, holds: Callable[[], bool]) -> None:
     deadline = time.monotonic() + HANGS_S
     while not holds():
         if time.monotonic() > deadline:
-            raise AssertionError(f"still not: {what}") from TimeoutError()
+            raise AssertionError(f"timed out waiting until {what}") from TimeoutError()
         time.sleep(_POLL_S)

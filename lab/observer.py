@@ -65,7 +65,9 @@ class Observer:
                 found = self._changed.wait_for(lambda: self._find(condition, since), min(left, CHECK_S))
         if found is None:
             last = self._sights[-1] if self._sights else "nothing"
-            raise TimeoutError(f"after {timeout_s:.0f} s still not: {what}; last seen: {last}")
+            raise TimeoutError(
+                f"timed out after {timeout_s:.0f} s waiting for this condition: {what}; last status: {last}"
+            )
         return found
 
     def _find(self, condition: Callable[[StatusSample], bool], since: int) -> StatusSample | None:

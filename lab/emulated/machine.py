@@ -168,7 +168,7 @@ class EmulatedMachine:
         with self._news:
             self._news.wait_for(lambda: self.boots >= number or not self.is_on, SLOW_S)
         if self.boots < number:
-            raise LabError(f"{self.name} does not boot:\n{self.console()}")
+            raise LabError(f"{self.name} failed to boot:\n{self.console()}")
 
     def run(self, script: str, stdin: str = "") -> "subprocess.CompletedProcess[str]":
         """Run a shell script as root without checking its exit code. Raises LabError on timeout."""
@@ -183,7 +183,7 @@ class EmulatedMachine:
             self._qemu.stdin.write(f"{inside}\n")
             self._qemu.stdin.flush()
             if not self._news.wait_for(lambda: inside in self._codes or self.boots > boots or not self.is_on, SLOW_S):
-                raise LabError(f"{self.name}: no end of: {script}\n{self.console()}")
+                raise LabError(f"{self.name}: command timed out: {script}\n{self.console()}")
         out, err = (order.with_suffix(suffix).read_text("utf-8", "replace") for suffix in (".out", ".err"))
         return subprocess.CompletedProcess(script, self._codes.pop(inside, RESET), out, err)
 

@@ -94,7 +94,7 @@ def provide(directory: Path) -> System:
 def _fetch(added: Path) -> None:
     needs = _output("apt-cache", "depends", _KERNEL).split()
     if "Depends:" not in needs:
-        raise LabError(f"apt knows no {_KERNEL}: 'apt-get update' fetches its lists")
+        raise LabError(f"apt cannot find the package {_KERNEL}; run 'apt-get update'")
     with tempfile.TemporaryDirectory(dir=added.parent) as name:
         work, files = Path(name), Path(name, "files")
         _output("apt-get", "download", needs[needs.index("Depends:") + 1], *_PACKAGES, within=work)

@@ -37,7 +37,7 @@ def between_flushes(log: Path) -> list[list[Write]]:
     """Return the logged writes, grouped by flush. Raises LabError."""
     data = log.read_bytes()
     if len(data) < SECTOR or _HEAD.unpack_from(data)[0] != _MAGIC:
-        raise LabError(f"{log}: expected a log of writes")
+        raise LabError(f"{log} is not a QEMU write log")
     at = SECTOR
     found: list[list[Write]] = [[]]
     for _ in range(_HEAD.unpack_from(data)[2] - _UNDER_WAY):

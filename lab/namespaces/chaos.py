@@ -85,7 +85,7 @@ class Chaos:
 
         Raises LabError if a command still hangs after the repair.
         """
-        self._note("all is made good")
+        self._note("all faults are repaired")
         self._later.do_all()
         self._lab.heal()
         for fault in (self._lab.directory / "faults").iterdir():
@@ -119,7 +119,7 @@ class Chaos:
             except LabError as error:
                 self._note(f"{node.name} is not up yet: {error}")
                 time.sleep(1)
-        raise LabError(f"{node.name} can't be started: {self.history[-1]}")
+        raise LabError(f"cannot start {node.name}: {self.history[-1]}")
 
     def _await_commands(self) -> None:
         deadline = time.monotonic() + STOP_S_MAX
@@ -129,7 +129,7 @@ class Chaos:
             except subprocess.TimeoutExpired:
                 process.kill()
                 process.communicate()
-                raise LabError(f"{what} does not end") from None
+                raise LabError(f"{what} timed out") from None
         self._commands.clear()
         deadline = time.monotonic() + WRITE_S_MAX
         for name, process in self._writes:
@@ -138,8 +138,8 @@ class Chaos:
             except subprocess.TimeoutExpired:
                 process.kill()
                 process.communicate()
-                raise LabError(f"the write of {name} does not end") from None
-            self._note(f"the write of {name} ended with {process.returncode} {said.strip()}")
+                raise LabError(f"setting the option {name} timed out") from None
+            self._note(f"setting the option {name} exited with status {process.returncode} {said.strip()}")
             if process.returncode == 0:
                 self.acknowledged.append(name)
         self._writes.clear()
@@ -235,7 +235,7 @@ class Chaos:
             return ""
         seconds = self._rng.uniform(0.2, 4.0)
         node.pause()
-        self._after(seconds, f"{node.name} goes on", lambda: _resume(node))
+        self._after(seconds, f"{node.name} resumes", lambda: _resume(node))
         return f"{node.name} for {seconds:.1f} s"
 
     def _pause_daemon(self) -> str:
@@ -245,7 +245,7 @@ class Chaos:
         daemon = self._rng.choice((*DAEMONS, "heartbeat"))
         seconds = self._rng.choice((self._rng.uniform(0.2, 3.0), 13.0))
         node.pause(daemon)
-        self._after(seconds, f"{daemon} of {node.name} goes on", lambda: _resume(node))
+        self._after(seconds, f"{daemon} on {node.name} resumes", lambda: _resume(node))
         return f"{daemon} of {node.name} for {seconds:.1f} s"
 
     def _cut_one_way(self) -> str:
@@ -285,7 +285,7 @@ class Chaos:
         return f"{percent} % from {first} to {second}"
 
     def _heal_later(self) -> None:
-        self._after(self._rng.uniform(0.3, 5.0), "links are healed", self._lab.heal)
+        self._after(self._rng.uniform(0.3, 5.0), "all links are restored", self._lab.heal)
 
     def _set_standby(self) -> str:
         node = self._choose()
@@ -299,7 +299,7 @@ class Chaos:
                 node.spawn(["crm_attribute", "-N", target, "-n", "standby", "-v", value]),
             )
         )
-        return f"{target} {value} (said on {node.name})"
+        return f"{target} {value} (requested on {node.name})"
 
     def _write_configuration(self) -> str:
         node = self._choose()

@@ -63,7 +63,7 @@ def usual_engine() -> Engine:
     for engine in ENGINES:
         if word == engine:
             return engine
-    raise LabError(f"{ENGINE_VARIABLE}: {word!r} is no engine; expected {' or '.join(ENGINES)}")
+    raise LabError(f"{ENGINE_VARIABLE}: unknown cluster stack {word!r}; expected {' or '.join(ENGINES)}")
 
 
 def missing() -> str:

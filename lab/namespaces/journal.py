@@ -40,7 +40,7 @@ def double_starts(entries: list[JournalLine]) -> list[str]:
             others = [node for node in nodes if node != entry.node]
             if others:
                 found.append(
-                    f"{entry.at:.2f}: {entry.resource} starts on {entry.node} while {', '.join(others)} has it"
+                    f"{entry.at:.2f}: {entry.resource} starts on {entry.node} while it is active on {', '.join(others)}"
                 )
             if entry.node not in nodes:
                 nodes.append(entry.node)

@@ -49,7 +49,7 @@ POLL_S = 0.01
 def available() -> str:
     """Return the reason why this host cannot run a lab, or an empty string if it can."""
     if os.geteuid() != 0:
-        return "root is needed"
+        return "root privileges are required"
     for tool in ("unshare", "nsenter"):
         if shutil.which(tool) is None:
             return f"the command {tool} (package util-linux) is missing"
@@ -131,7 +131,7 @@ class Lab:
         """Create a lab in a new temporary directory. Raises LabError if this host cannot run one."""
         reason = available()
         if reason:
-            raise LabError(f"no lab of namespaces on this machine: {reason}")
+            raise LabError(f"cannot create a lab on this machine: {reason}")
         directory = Path(tempfile.mkdtemp(prefix=PREFIX))
         try:
             return cls(directory, names, kind=kind, engine=engine)
@@ -145,9 +145,9 @@ class Lab:
         try:
             kept = msgspec.json.decode((directory / KEPT).read_bytes(), type=KeptLab)
         except (OSError, msgspec.MsgspecError) as error:
-            raise LabError(f"{directory} holds no lab that goes on running: {error}") from error
+            raise LabError(f"{directory} does not contain a running lab: {error}") from error
         if not Path(f"/proc/{kept.switch_pid}/ns/net").exists():
-            raise LabError(f"the cluster in {directory} does not run any more; `./run lab stop` removes what is left")
+            raise LabError(f"the cluster in {directory} is no longer running; remove its files with './run lab stop'")
         lab = cls(directory, list(kept.nodes), kept=kept)
         lab.devices = list(kept.devices)
         for name, pid in kept.nodes.items():
@@ -320,7 +320,7 @@ class Lab:
             self.note(f"{boottime():.2f} {name} - power-off")
             os.close(process)
 
-        threading.Thread(target=wait, name=f"the end of {name}", daemon=True).start()
+        threading.Thread(target=wait, name=f"power-watch-{name}", daemon=True).start()
 
     def note(self, line: str) -> None:
         """Append a line to the agents' journal."""
@@ -355,7 +355,7 @@ class Lab:
             with contextlib.suppress(LabError):
                 node.boot()
             if not node.is_on:
-                raise ValueError(f"{name} does not come up")
+                raise ValueError(f"{name} failed to boot")
         self.fencings.append((boottime(), action, name))
         if self.fencing_late_s:
             time.sleep(self.fencing_late_s)
@@ -423,7 +423,7 @@ class Lab:
             while not condition():
                 now = time.monotonic()
                 if now - start > timeout_s:
-                    raise WaitTimeout(f"after {timeout_s:.0f} s still not: {what}")
+                    raise WaitTimeout(f"timed out after {timeout_s:.0f} s waiting for this condition: {what}")
                 time.sleep(max(POLL_S, now - looked))
                 looked = time.monotonic()
         except BaseException as error:  # Includes the timeout of the whole test.
@@ -466,7 +466,7 @@ def _start_switch(lifeline: Lifeline) -> int:
         if os.readlink(f"/proc/{holder.pid}/ns/net") != own:
             return holder.pid
         time.sleep(0.002)
-    raise LabError("the switch's network namespace does not come up")
+    raise LabError("cannot create the network namespace for the lab's switch")
 
 
 def _checked(command: list[str]) -> str:

@@ -100,7 +100,7 @@ class Node:
         """Create the node's namespaces, mounts and network, without starting any daemon. Raises LabError."""
         with self._power:
             if self.is_on:
-                raise LabError(f"{self.name} is on already")
+                raise LabError(f"{self.name} is already on")
             self._boot()
 
     def _boot(self) -> None:
@@ -157,7 +157,7 @@ class Node:
         while b"ready" not in said:
             if holder.poll() is not None or time.monotonic() > deadline:
                 console_text = (self.directory / "console").read_text(errors="replace")[-2000:]
-                raise LabError(f"{self.name} does not boot:\n{console_text}")
+                raise LabError(f"{self.name} failed to boot:\n{console_text}")
             try:
                 said += os.read(readable, 64)
             except BlockingIOError:
@@ -227,7 +227,7 @@ class Node:
         """Kill the oldest process of a daemon and return its pid. Raises LabError if the daemon is not running."""
         pids = self.daemon_pids(daemon)
         if not pids:
-            raise LabError(f"{daemon} does not run on {self.name}")
+            raise LabError(f"{daemon} is not running on {self.name}")
         os.kill(pids[0], signal.SIGKILL)
         return pids[0]
 

@@ -69,7 +69,7 @@ class Machine:
         try:
             signal.pidfd_send_signal(process, signal.SIGTERM)
             if not select.select([process], [], [], timeout)[0]:
-                raise LabError(f"{DAEMON} on {self.node.name} does not end:\n{self.log()[-4000:]}")
+                raise LabError(f"{DAEMON} on {self.node.name} did not exit:\n{self.log()[-4000:]}")
         finally:
             os.close(process)
 

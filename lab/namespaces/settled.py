@@ -70,7 +70,7 @@ class Judge:
         time.sleep(QUIET_S)
         after = self._daemons()
         if before != after:
-            raise NotSettled(f"daemons are replaced although nothing is wrong: {before} became {after}")
+            raise NotSettled(f"daemons restarted without a fault: their pids changed from {before} to {after}")
 
     def log_file(self, name: str) -> Path:
         """Return the log of a member or a remote node."""
@@ -85,7 +85,7 @@ class Judge:
             new, self._log_read[name] = text[self._log_read[name] :], len(text)
             found += [f"{name}: {line}" for line in new.splitlines() if ALARMS.search(line)]
         if found:
-            raise NotSettled("\n".join(["logs tell of defects:", *found]))
+            raise NotSettled("\n".join(["the logs contain internal errors:", *found]))
 
     def check_journal(self) -> None:
         """Check that no resource was active on two nodes and no disk was mounted twice."""
@@ -98,13 +98,13 @@ class Judge:
         _, replica = next(iter(self._replicas().items()))
         missing = [name for name in names if f'name="{name}"'.encode() not in replica.xml]
         if missing:
-            raise NotSettled(f"acknowledged changes are lost: {', '.join(missing)}")
+            raise NotSettled(f"acknowledged changes were lost: {', '.join(missing)}")
 
     def _await(self, trouble: Callable[[], str], timeout_s: float) -> float:
         begun = time.monotonic()
         while what := trouble():
             if time.monotonic() - begun > timeout_s:
-                raise NotSettled(f"after {timeout_s:.0f} s still: {what}")
+                raise NotSettled(f"the cluster did not recover within {timeout_s:.0f} s: {what}")
             self._operator()
             time.sleep(POLL_S)
         return time.monotonic() - begun
@@ -121,7 +121,7 @@ class Judge:
         try:
             replicas = self._replicas()
         except (ClientError, LabError, OSError) as error:
-            return f"a node does not answer: {error}"
+            return f"a node is not responding: {error}"
         states = [replica.state for replica in replicas.values()]
         told = ", ".join(
             f"{each.node}: {each.fsa_state} view {each.view} {'+'.join(each.members)} dc {each.dc or 'none'} "
@@ -129,13 +129,13 @@ class Judge:
             for each in states
         )
         if any(set(each.members) != set(self._members) for each in states):
-            return f"the nodes are not together: {told}"
+            return f"the membership is incomplete: {told}"
         if len({(each.dc, each.view) for each in states}) != 1 or not states[0].dc:
-            return f"not one DC: {told}"
+            return f"the nodes do not agree on a DC: {told}"
         if not all(each.idle and each.quorate for each in states):
-            return f"not idle with quorum: {told}"
+            return f"a node is busy or has no quorum: {told}"
         if len({replica.digest for replica in replicas.values()}) != 1:
-            return f"replicas differ: {told}"
+            return f"the CIB replicas differ: {told}"
         return ""
 
     def _resource_trouble(self) -> str:
@@ -143,7 +143,7 @@ class Judge:
             replica = next(iter(self._replicas().values()))
             recorded = placements(Document.from_bytes(replica.xml))
         except (ClientError, CibError, LabError, OSError) as error:
-            return f"a node does not answer: {error}"
+            return f"a node is not responding: {error}"
         for resource in self._resources:
             holders = [
                 name
@@ -152,7 +152,7 @@ class Judge:
             ]
             if len(holders) != 1 or recorded.get(resource) != holders[0]:
                 where = " and ".join(holders) or "nowhere"
-                return f"{resource} is active on {where}, recorded on {recorded.get(resource) or 'none'}"
+                return f"{resource} is active on {where}, and the CIB lists it on {recorded.get(resource) or 'no node'}"
         return ""
 
     def _daemons(self) -> dict[str, dict[str, list[int]]]:
