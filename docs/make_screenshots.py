@@ -1,53 +1,57 @@
-"""Generates the console screenshots for the README and the manual from the clusters in the console's tests.
+"""Generates the console screenshots for the README and the manual.
 
 Usage: .venv/bin/python -m docs.make_screenshots (requires Chromium)
+
+The real console runs against the example data and mock controller of its tests.
 """
 
 from __future__ import annotations
 
-import os
-import signal
-import subprocess
+import base64
 import sys
 import tempfile
+import time
 from pathlib import Path
 
-from tests.unit.console.clusters import AT, SICK, WELL
+from tests.unit.console.chromium import DESK, chromium
+from tests.unit.console.clusters import HEALTHY, SICK, monitored
+from tests.unit.console.example_shop import DAY_MS, SHOP, month_of_incidents
+from tests.unit.console.served import served
 
-PICTURES = {"console-well.png": (WELL, 315), "console-broken.png": (SICK, 275)}
-"""The CIB and image height for each screenshot."""
-WIDTH = 900
-MINUTES_LATER = 7
-"""The time between the failure and the screenshot."""
-_SHELL = (sys.executable, "-c", "import sys; from crmsh.shell.crm import main; sys.exit(main(sys.argv[1:]))")
+SCREENSHOTS = (
+    ("console-well.png", HEALTHY, "/", "header", "details.well"),
+    ("console-broken.png", monitored(SICK), "/", "header", ".trouble"),
+    ("user/images/console-graph.png", SHOP, "/graph", "h1", ".graphs"),
+    ("user/images/console-availability.png", SHOP, "/history/incidents", "h2", "figure:last-of-type"),
+)
+"""For each image: its file, CIB and page, and selectors for the first and last element to include."""
+PADDING = 10
 
 
 def main() -> int:
     """Generate all screenshots."""
-    with tempfile.TemporaryDirectory() as directory:
-        for name, (document, height) in PICTURES.items():
-            path = Path(directory, "shop.xml")
-            path.write_text(document, encoding="utf-8")
-            os.utime(path, (AT + MINUTES_LATER * 60,) * 2)
-            picture = Path(__file__).parent / name
-            take(path, picture, height, directory)
-            sys.stdout.write(f"{picture}\n")
+    with tempfile.TemporaryDirectory() as home, chromium(Path(home)) as browser:
+        for name, document, page, first, last in SCREENSHOTS:
+            with tempfile.TemporaryDirectory() as directory, served(Path(directory), document) as console:
+                if document == SHOP:
+                    controller, now = console.here.controller, int(time.time()) * 1000
+                    controller.incidents, controller.incidents_since = month_of_incidents(now), now - 23 * DAY_MS
+                window = browser.window(DESK)
+                window.resize(DESK, 1200)
+                console.let_in(window)
+                with window.leaving():
+                    window.open(console.address + page)
+                window.wait_until("document.readyState === 'complete'")
+                top = max(0, window.tell(f"document.querySelector('{first}').getBoundingClientRect().top") - PADDING)
+                bottom = window.tell(f"document.querySelector('{last}').getBoundingClientRect().bottom") + PADDING
+                clip = {"x": 0, "y": top, "width": DESK, "height": bottom - top, "scale": 1}
+                image = Path(__file__).parent / name
+                image.write_bytes(base64.b64decode(window.do("Page.captureScreenshot", clip=clip)["data"]))
+                window.close()
+                while console.sight().streams:
+                    time.sleep(0.01)
+                sys.stdout.write(f"{image}\n")
     return 0
-
-
-def take(document: Path, picture: Path, height: int, home: str) -> None:
-    """Serve a CIB file in the console and save a screenshot of its Status page."""
-    with subprocess.Popen([*_SHELL, "console", str(document)], stdout=subprocess.PIPE, text=True) as console:
-        assert console.stdout is not None
-        try:
-            subprocess.run(
-                ["chromium", "--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars",
-                 f"--user-data-dir={home}/browser", f"--window-size={WIDTH},{height}", f"--screenshot={picture}",
-                 console.stdout.readline().strip()],
-                check=True, stderr=subprocess.DEVNULL, timeout=120, env={**os.environ, "TMPDIR": home},
-            )  # fmt: skip
-        finally:
-            console.send_signal(signal.SIGINT)
 
 
 if __name__ == "__main__":
