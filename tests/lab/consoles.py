@@ -38,7 +38,7 @@ def start_consoles(lab: Lab, users: Sequence[str] = ("alice",)) -> None:
 
 def wait_until_nothing_is_wrong(window: chromium.Window) -> None:
     """Wait for a headline without a failure. The fencing devices may be untested, and a busy node may have stalled."""
-    window.wait_until("/All is well|No problem was found|Nothing is wrong now/.test(document.body?.innerText)")
+    window.wait_until("/Cluster is healthy|No problem was found|No critical problems/.test(document.body?.innerText)")
 
 
 @contextmanager

@@ -66,9 +66,9 @@ def test_it_follows_the_cluster_and_goes_on_without_it(machine: Machine) -> None
     assert [line.split()[0] for line in processes.splitlines() if "console.service" in line] == ["pacekeeper-web"]
 
     machine.run("systemctl", "stop", "heartbeat")
-    wait_for("it says that the cluster is gone", lambda: "does not answer" in asked("/"))
+    wait_for("it says that the cluster is gone", lambda: "is not responding" in asked("/"))
     machine.run("systemctl", "start", "heartbeat")
-    wait_for("it follows again", lambda: "does not answer" not in asked("/"))
+    wait_for("it follows again", lambda: "is not responding" not in asked("/"))
 
     machine.run("crm", "console", "disable")
     assert machine.run("crm", "console", "status").returncode != 0

@@ -34,13 +34,13 @@ def test_a_node_is_patched_fenced_and_said_to_be_off(make_cluster: ClusterMaker,
         )
 
     async def play(person: Person) -> None:
-        assert "takes" not in await person.opens("/patching/node2")
-        assert "Nothing runs on node2: you may patch it now." in await person.agrees("Move its services away")
+        assert "back in service" not in await person.opens("/patching/node2")
+        assert "No resources are running on node2. You can patch it now." in await person.agrees("Put in standby")
         wait("node1", 0)
-        assert "node2 takes part again." in await person.agrees("It is patched: let it run services")
+        assert "node2 is back in service." in await person.agrees("Bring online")
 
         await person.opens("/act?action=node.fence&name=node2")
-        assert "it is “node2”" in await person.agrees("Fence node2", confirm="node1")
+        assert "Type “node2”" in await person.agrees("Fence node2", confirm="node1")
         assert lab.fencings == []
         assert "node2 was fenced (reboot) by power" in await person.agrees("Fence node2", confirm="node2")
         assert [name for _, _, name in lab.fencings] == ["node2"]
@@ -53,13 +53,15 @@ def test_a_node_is_patched_fenced_and_said_to_be_off(make_cluster: ClusterMaker,
         await asyncio.to_thread(lab.power_cut, "node2")
         while "the switch has no power" not in await person.opens("/fencing"):
             pass
-        assert "Done: node2 is off" in await person.agrees("node2 is off", confirm="node2")
+        assert "Done: Confirm that node2 is powered off" in await person.agrees(
+            "Confirm that node2 is powered off", confirm="node2"
+        )
         await asyncio.to_thread(wait, "node1", since)
         assert len(lab.fencings) == 1
 
         lab.fencing_fails_first = []
         assert "Node node2 is offline" in await person.opens("/act?action=node.switch-on&name=node2")
-        assert "Done: Switch node2 on" in await person.agrees("Switch node2 on")
+        assert "Done: Power on node2" in await person.agrees("Power on node2")
         assert lab["node2"].is_on
         assert "node2 lost" in await person.opens("/history/incidents")
         assert "crmd" in await person.opens("/nodes/node1")
@@ -87,7 +89,9 @@ def test_what_fails_for_an_order_is_what_its_page_says(make_cluster: ClusterMake
             (lab.directory / "faults/four.stop.node2").write_text("1\n")
             await person.opens("/act?action=resource.stop&name=four")
             told = await person.agrees("Stop four")
-            assert told.startswith("It did not go as foretold: Stop four node2 was fenced: stop of four failed there")
+            assert told.startswith(
+                "Finished with unexpected results: Stop four node2 was fenced: stop of four failed there"
+            )
             assert [name for _, _, name in lab.fencings] == ["node2"]
 
     asyncio.run(night())

@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from console.answers.wording import plainly
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
 from tests.lab.conftest import ClusterMaker
@@ -23,8 +22,8 @@ pytestmark = [*MARKS, pytest.mark.timeout(900)]
 WATCHED = ("console/answers/", "manage/status/finding")
 MEMBERS = {"service": ("one", "two"), "three": ("three",), "four": ("four",)}
 WORDS = {
-    "runs": "runs", "troubled": "runs, with a fault", "changing": "changing", "waits": "waits", "down": "down",
-    "off": "stopped", "unknown": "not known",
+    "runs": "running", "troubled": "degraded", "changing": "changing", "waits": "waiting", "down": "down",
+    "off": "stopped", "unknown": "unknown",
 }  # fmt: skip
 LISTS = """\
 role part read ref:four read xpath://nodes read xpath://lrm_resource[@id='four']
@@ -68,7 +67,7 @@ class Scene:
         if not self.lab[name].is_on:
             self.lab[name].boot()
         self.lab[name].start()
-        self.says("3 of 3 nodes are there")
+        self.says("3 of 3 nodes online")
 
     def says(self, words: str) -> None:
         self.lab.wait_for(words, lambda: self.window.says(words))
@@ -112,7 +111,7 @@ class Scene:
         if states != {name: word for name, (word, _) in page["chips"].items()}:
             yield f"the shell has {states}"
         for finding in shell["findings"]:
-            matter = re.split(r": | \(|; |, for \d|, last \d", plainly(finding["summary"]))[0]
+            matter = re.split(r": | \(|; |, for \d|, last \d", finding["summary"])[0]
             if finding["level"] == "wrong" and matter.lower() not in page["text"].lower():
                 yield f"the shell has: {finding['text']}"
 
@@ -120,7 +119,7 @@ class Scene:
         for name, members in MEMBERS.items():
             word, where = page["chips"].get(name, ("stopped", ""))
             nodes = [f"on {node}" for node in self.serving(members)]
-            if word != "not known" and nodes != ([where] if word.startswith("runs") else []):
+            if word != "unknown" and nodes != ([where] if word in ("running", "degraded") else []):
                 yield f"{name} {word} {where}, and is found {nodes}"
 
 
@@ -136,49 +135,49 @@ def scene(make_cluster: ClusterMaker, tmp_path: Path) -> Iterator[Scene]:
 @pytest.mark.long(seconds=90, watches=WATCHED)
 def test_states_of_services(scene: Scene) -> None:
     lab, shows, crm = scene.lab, scene.shows, scene.crm
-    shows("well", "All is well")
+    shows("well", "Cluster is healthy")
 
     crm("resource stop four")
-    shows("well", "All is well", "four stopped")
+    shows("well", "Cluster is healthy", "four stopped")
     crm("resource start four", "node standby node1")
-    shows("risk", "Nothing is wrong now", "node1 is in standby")
+    shows("risk", "No critical problems", "node1 is in standby")
     crm("node online node1", "resource move four node2 --keep")
-    shows("risk", "Nothing is wrong now", "left over from a move", "four runs on node2")
+    shows("risk", "No critical problems", "left over from a move", "four running on node2")
     crm("resource clear four")
 
     scene.fault("four.start", "1")
     scene.kill("four")
-    shows("wrong", "four runs nowhere", "told to fail")
+    shows("wrong", "four is not running", "told to fail")
     scene.fault("four.start")
     crm("resource cleanup four")
-    shows("well", "All is well")
+    shows("well", "Cluster is healthy")
 
     lab["node3"].run(["cibadmin", "--modify", "--xml-text", '<op id="four-start" timeout="600s"/>'])
     scene.fault("four.start", "held")
     scene.kill("four")
     shows("busy", "four ", "four changing")
     scene.fault("four.start")
-    shows("risk", "Nothing is wrong now", "four has failed")
+    shows("risk", "No critical problems", "four has failed")
     crm("-w resource cleanup four")
-    shows("well", "All is well")
+    shows("well", "Cluster is healthy")
 
     scene.fault("four.monitor", "hang")
     scene.says("monitor did not complete within")
     scene.fault("four.monitor")
-    shows("risk", "Nothing is wrong now", "monitor did not complete within")
+    shows("risk", "No critical problems", "monitor did not complete within")
     crm("-w resource cleanup four")
-    shows("well", "All is well")
+    shows("well", "Cluster is healthy")
 
     configure(lab, "primitive special ocf:custom:Special\n")
-    shows("wrong", "special runs nowhere", "Special does not exist")
+    shows("wrong", "special is not running", "Special does not exist")
     crm("-F configure delete special", "maintenance on")
-    shows("risk", "It is not known whether all runs", "maintenance")
+    shows("risk", "The state of all services is unknown", "maintenance")
     scene.kill("four")
-    shows("risk", "It is not known whether all runs", "four not known")
+    shows("risk", "The state of all services is unknown", "four unknown")
     crm("maintenance off", "resource cleanup four")
     scene.lab.wait_for("four runs again", lambda: scene.serving(("four",)))
     crm("-w resource cleanup four")
-    shows("well", "All is well")
+    shows("well", "Cluster is healthy")
 
 
 @pytest.mark.long(seconds=25, watches=WATCHED)
@@ -186,8 +185,8 @@ def test_a_part_of_the_cluster_and_an_empty_one(scene: Scene) -> None:
     lab, shows, crm = scene.lab, scene.shows, scene.crm
     configure(lab, LISTS)
     scene.look_from("node3", "bob")
-    scene.says("What you may see is well")
-    assert scene.window.tell(PAGE)["chips"] == {"four": ["runs", f"on {scene.serving(('four',))[0]}"]}
+    scene.says("No problems are visible to you")
+    assert scene.window.tell(PAGE)["chips"] == {"four": ["running", f"on {scene.serving(('four',))[0]}"]}
 
     crm("configure property enable-acl=false", "-w resource stop service three four power")
     crm("-F configure delete service one two three four power")
@@ -198,33 +197,37 @@ def test_a_part_of_the_cluster_and_an_empty_one(scene: Scene) -> None:
 @pytest.mark.long(seconds=90, watches=WATCHED)
 def test_states_of_nodes(scene: Scene) -> None:
     lab, shows, crm = scene.lab, scene.shows, scene.crm
-    shows("well", "All is well")
+    shows("well", "Cluster is healthy")
 
     crm("-w node standby node1")
     lab["node1"].stop()
-    shows("risk", "Nothing is wrong now", "node1 is in standby")
+    shows("risk", "No critical problems", "node1 is in standby")
     scene.back("node1")
     crm("node online node1")
-    shows("well", "All is well", "service runs on node1")
+    shows("well", "Cluster is healthy", "service running on node1")
 
     scene.fault("two.stop.node1", "1")
     crm("resource restart service")
     shows("wrong", "node1 is offline", "stop of two failed there: told to fail")
     scene.fault("two.stop.node1")
     scene.back("node1")
-    shows("risk", "Nothing is wrong now", "node1 was fenced", "service runs on node1")
+    shows("risk", "No critical problems", "node1 was fenced", "service running on node1")
 
     lab.power_cut("node1")
-    shows("wrong", "node1 is offline", "nothing was heard from it any more")
+    shows("wrong", "node1 is offline", "it stopped sending heartbeats")
     scene.back("node1")
-    shows("risk", "Nothing is wrong now", "service runs on node1")
+    shows("risk", "No critical problems", "service running on node1")
 
     lab.fencing_refused = "the switch has no power"
     lab.power_cut("node1")
-    shows("wrong", "service counts as down, and waits for the fencing of node1", "does not answer, and may still run")
-    shows("wrong", "service counts as down", lab.fencing_refused)
+    shows(
+        "wrong",
+        "service is considered down and is waiting for the fencing of node1",
+        "is not responding and may still be running",
+    )
+    shows("wrong", "service is considered down", lab.fencing_refused)
     crm("-F node clearstate node1")
-    shows("wrong", "node1 is offline", "service runs on node")
+    shows("wrong", "node1 is offline", "service running on node")
     scene.back("node1")
 
     for other in ("node1", "node2"):
@@ -236,6 +239,6 @@ def test_states_of_nodes(scene: Scene) -> None:
     lab.power_cut("node3")
     lab.fencing_refused = ""
     scene.window.wait(12_500)
-    scene.says("No answer from node3 since")
+    scene.says("No response from node3 since")
     scene.look_from("node2")
-    shows("wrong", "node3 is offline", "service runs on node1")
+    shows("wrong", "node3 is offline", "service running on node1")

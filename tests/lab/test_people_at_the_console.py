@@ -113,7 +113,7 @@ def test_a_login_ends_with_its_password_and_what_was_typed_stays(house: House, b
     window.tell("document.querySelector('main input[name=text]').focus()")
     window.type("fo")
     house.crm("cluster", "remote", "password", "erin", on="node1", stdin="another one\n")
-    window.wait_for("You are not logged in any more.")
+    window.wait_for("Your session has ended.")
     assert window.tell("document.querySelector('main input[name=text]').value") == "fo"
     window.click("Log in")
     window.wait_until("location.pathname === '/login'")
@@ -127,9 +127,9 @@ def test_five_wrong_passwords_are_enough_and_an_address_counts_once(house: House
     address = house.crm("console", "open").strip()
     window, other = browser.window(), browser.window()
     window.open(address)
-    window.wait_for("You are root")
+    window.wait_for("Logged in as root")
     other.open(address)
-    other.wait_for("used already")
+    other.wait_for("already used")
     for _ in range(5):
         other.open(f"{THERE}/login")
         log_in(other, "open")
@@ -145,7 +145,7 @@ def test_seven_tabs_hidden_ones_and_a_laptop_that_slept(house: House, browser: C
     for _ in range(7):  # a browser has six connections to one address
         tab = window.tab()
         tab.open(f"{HERE}/nodes")
-        tab.wait_for("2 of 2 are there")
+        tab.wait_for("2 of 2 online")
         tabs.append(tab)
     house.rename("of seven")
     tabs[-1].wait_until("document.title.endsWith('of seven')")
@@ -171,7 +171,7 @@ def test_seven_tabs_hidden_ones_and_a_laptop_that_slept(house: House, browser: C
     window.do("Network.emulateNetworkConditions", offline=False, **network)
     window.wait(5_000)
     window.wait_until("document.title.endsWith('after an hour')")
-    assert not window.says("No answer from")
+    assert not window.says("No response from")
 
 
 def test_who_reads_types_or_points_is_not_disturbed(house: House, browser: Chromium) -> None:
@@ -180,10 +180,10 @@ def test_who_reads_types_or_points_is_not_disturbed(house: House, browser: Chrom
     before = window.tell(rows)
     window.tell("document.querySelector('main tr[data-key=four] a').focus()")
     house.crm("configure", "primitive", "fifth", "ocf:lab:Logged", "params", f"lab={house.lab.directory}")
-    window.wait_for("change: show")
+    window.wait_for("Show 1 change")
     assert window.tell(rows) == before
     assert window.tell("document.activeElement.textContent.trim()") == "four"
-    window.click("1 change: show")
+    window.click("Show 1 change")
     window.wait_until(f"{rows} === '{before},fifth'")
     window.open(HERE)
     window.wait_until(READY)
@@ -207,7 +207,7 @@ def test_without_scripts_who_was_shown_less_is_asked_again(house: House, browser
     window.wait_for("four is stopped on")
     house.crm("configure", "order", "later", "four", "one")
     window.click("Stop four")
-    window.wait_for("More would be interrupted now than you were shown.")
+    window.wait_for("It would now interrupt more resources than the previous preview showed.")
     assert house.stops("four") == before
     window.click("Stop four")
     window.wait_for("Done: Stop four")
@@ -240,19 +240,19 @@ def test_pressing_twice_losing_the_answer_and_going_back_do_it_once(house: House
 def draft(window: Window, priority: str) -> None:
     """Have one with another priority of `three`."""
     window.open(f"{HERE}/drafts/new?object=three")
-    window.wait_for("Change three")
+    window.wait_for("Edit three")
     window.wait_until(READY)
     window.tell("document.querySelectorAll('main details').forEach((each) => (each.open = true))")
     window.tell("document.querySelector('[name=\"meta.priority\"]').select()")
     window.type(priority)
     with window.leaving():
         window.press("Enter")
-    window.wait_for("What it leads to")
+    window.wait_for("Save for later")
 
 
 def apply(window: Window) -> None:
     """The draft that it shows, once somebody has had the time to read it."""
-    window.wait_for("What it leads to")
+    window.wait_for("Save for later")
     follow(window, "Apply")
     window.wait_for("Done: Apply the draft of three")
 
@@ -269,11 +269,11 @@ def test_two_people_change_the_same_and_one_takes_it_back(house: House, browser:
     apply(alice)
     assert "priority=5" in three()
     assert "primitive other" in house.crm("configure", "show", "other")
-    for button, value in ("Take theirs", "6"), ("Take yours", "7"):
+    for button, value in ("Keep theirs", "6"), ("Keep yours", "7"):
         draft(alice, "7")
         draft(bob, "6")
         apply(bob)
-        alice.wait_for("Somebody else has changed primitive three as well")
+        alice.wait_for("Conflict: another user has also changed primitive three")
         assert not alice.tell("!!document.querySelector('[name=expect]')")
         alice.click(button)
         alice.wait_until(f"!document.querySelector('main .three') && {READY}")
@@ -290,8 +290,8 @@ def test_a_change_is_taken_back_under_later_ones(house: House, browser: Chromium
         house.wait_until_kept(f'value="{priority}"')
     house.rename("later")
     house.wait_until_kept("later")
-    follow(window, "History", "Changes", "Changed three", "Take back this change", "Take back: three")
-    window.wait_for("Done: Take back: three")
+    follow(window, "History", "Changes", "Changed three", "Undo this change", "Undo: three")
+    window.wait_for("Done: Undo: three")
     assert "priority=3" in house.crm("configure", "show", "three")
     assert "later" in house.crm("configure", "show", "cib-bootstrap-options")
     house.crm("resource", "meta", "three", "set", "priority", "9")
@@ -299,7 +299,7 @@ def test_a_change_is_taken_back_under_later_ones(house: House, browser: Chromium
     follow(window, "History", "Changes")
     changes = "[...document.querySelectorAll('main li a')].filter((it) => it.textContent === 'Changed three')"
     window.tell(f"{changes}[1].click()")
-    window.wait_for("This can't be taken back by itself")
+    window.wait_for("This change cannot be undone on its own")
 
 
 LONG = f"שלום-{'y' * 10_000}"
@@ -363,9 +363,9 @@ def test_pages_of_others_can_neither_read_nor_order_nor_frame(house: House, brow
         "{ const form = document.createElement('form'); form.method = 'post';"
         f"form.action = '{HERE}/logout'; document.body.append(form); form.submit(); }}"
     )
-    window.wait_for("Another page can change nothing here")
+    window.wait_for("Cross-origin request rejected")
     window.open(HERE)
-    window.wait_for("You are alice")
+    window.wait_for("Logged in as alice")
     window.complaints.clear()
 
 
@@ -384,24 +384,24 @@ def press(window: Window, *ways: str) -> None:
 def test_what_is_done_at_night_or_often_needs_no_mouse(house: House, browser: Chromium) -> None:
     window = visit(browser)
     house.breaks("four")
-    window.wait_for("four runs nowhere")
+    window.wait_for("four is not running")
     house.lab["node1"].run(["crm_resource", "--wait"])  # it is so between two attempts, too
     house.is_mended("four")
-    press(window, "Try four again", "Try four again")
-    window.wait_for("Done: Try four again")
+    press(window, "Clean up four", "Clean up four")
+    window.wait_for("Done: Clean up four")
     wait_until_nothing_is_wrong(window)
 
     window.press("g", "s")
-    window.wait_for("2 of 2 are there")
-    press(window, "node2", "Patch it", "Move its services away")
-    window.wait_for("Nothing runs on node2: you may patch it now.")
-    press(window, "It is patched: let it run services")
-    window.wait_for("node2 takes part again.")
+    window.wait_for("2 of 2 online")
+    press(window, "node2", "Patch node", "Put in standby")
+    window.wait_for("No resources are running on node2. You can patch it now.")
+    press(window, "Bring online")
+    window.wait_for("node2 is back in service.")
 
     window.press("g", "r")
     window.wait_for("fence_lab")
-    press(window, "three", "Change its configuration")
-    window.wait_for("Change three")
+    press(window, "three", "Edit configuration")
+    window.wait_for("Edit three")
     window.go_to("19 more")
     window.press("Enter")
     window.go_to("meta.priority")
@@ -453,7 +453,7 @@ def test_who_only_looks_can_order_nothing_and_what_is_hidden_is_nowhere(house: H
     house.crm("configure", "acl_target", "dave", "most")
     root = browser.window(DESK)
     root.open(house.crm("console", "open", on="node1").strip())
-    for ways in ("Access", "carol", "Look", "Let carol look"), ("Access", *["Switch access lists on"] * 2):
+    for ways in ("Access", "carol", "Read-only access", "Give carol read-only"), ("Access", *["Enable ACLs"] * 2):
         follow(root, *ways)
         root.wait_for("Done")
 
@@ -469,7 +469,7 @@ def test_who_only_looks_can_order_nothing_and_what_is_hidden_is_nowhere(house: H
     dave.tell(ASK + LISTEN)
     house.crm("resource", "stop", HIDDEN)
     house.crm("resource", "stop", "three")
-    dave.wait_until("told.includes('four does not run')")
+    dave.wait_until("told.includes('four is not running')")
     naming = json.loads(dave.tell(f"{READ_ALL}('{HIDDEN}')"))
     assert naming == [f"/resources/{HIDDEN}"]  # as of a name that nothing has
     unknown, asked = (

@@ -11,8 +11,17 @@ from tests.unit.console.living import house, user_line
 from tests.unit.console.test_emergencies import FROM_HERE, Person
 
 WEB, NODES, STATUS, OPTIONS = "//primitive[@id='web']", "//nodes", "/cib/status", "//crm_config"
-LINE = "Your access list shows you a part of the cluster"
-GUESSES = ("no quorum", "no DC", "validate-with", "does next", "No fencing device", "no longer configured", "At risk")
+LINE = "Your ACL hides part of the cluster"
+GUESSES = (
+    "no quorum",
+    "no DC",
+    "No DC",
+    "validate-with",
+    "Planned actions",
+    "No fencing device",
+    "no longer configured",
+    "Warning",
+)
 
 
 def as_alice(directory: Path, document: str, rights: dict[str, str], play: Callable[[Person], Awaitable[None]]):
@@ -36,10 +45,10 @@ def as_alice(directory: Path, document: str, rights: dict[str, str], play: Calla
 @pytest.mark.parametrize(
     ("reads", "headline"),
     [
-        ((WEB, NODES, STATUS, OPTIONS), "What you may see is well"),
-        ((WEB, NODES, "//lrm_resource[@id='web']"), "What you may see is well"),
-        ((WEB, NODES), "It is not known whether all runs: your access list hides its state"),
-        ((WEB,), "It is not known whether all runs"),
+        ((WEB, NODES, STATUS, OPTIONS), "No problems are visible to you"),
+        ((WEB, NODES, "//lrm_resource[@id='web']"), "No problems are visible to you"),
+        ((WEB, NODES), "The state of all services is unknown: your ACL hides its state"),
+        ((WEB,), "The state of all services is unknown"),
     ],
 )
 def test_what_is_hidden_is_not_missing(tmp_path: Path, reads: tuple[str, ...], headline: str) -> None:
@@ -47,7 +56,7 @@ def test_what_is_hidden_is_not_missing(tmp_path: Path, reads: tuple[str, ...], h
         told = await person.opens("/")
         assert told.startswith(headline), told
         assert LINE in told
-        assert "2 of 2 nodes are there, with quorum. n1 decides" in told
+        assert "2 of 2 nodes online, with quorum. Current DC: n1" in told
         for page in ("/", "/resources", "/resources/web", "/nodes", "/fencing", "/constraints"):
             await person.opens(page)
             assert [each for each in (*GUESSES, "/act?") if each in person.page] == [], page
@@ -59,10 +68,10 @@ def test_what_is_hidden_is_not_missing(tmp_path: Path, reads: tuple[str, ...], h
 def test_what_he_sees_of_a_fault_is_told_without_a_guessed_reason(tmp_path: Path) -> None:
     async def play(person: Person) -> None:
         told = await person.opens("/")
-        assert told.startswith("web does not run")
+        assert told.startswith("web is not running")
         assert "Start of web failed on n2: can't mount" in told
         told = await person.opens("/resources/web")
-        assert "can't be told from the part" in told
+        assert "cannot be explained, because your ACL hides" in told
         assert "no such device" in told
 
     as_alice(tmp_path, SICK, dict.fromkeys((WEB, NODES, STATUS), "read"), play)
@@ -73,9 +82,9 @@ def test_orders_are_offered_where_he_may_write(tmp_path: Path) -> None:
         await person.opens("/resources")
         assert [name for name in ("web", "job") if f"resource.stop&amp;name={name}" in person.page] == ["web"]
         assert "resource.move" not in person.page
-        assert "Stop everything" not in await person.opens("/nodes")
+        assert "Stop all resources" not in await person.opens("/nodes")
         told = await person.opens("/act?action=resource.stop&name=web")
-        assert "web is stopped on n1 What your access list hides may be interrupted, too." in told
+        assert "web is stopped on n1 Resources that your ACL hides may be interrupted." in told
         told = await person.agrees("Stop web")
         assert told.startswith("Done: Stop web"), told
 
@@ -101,10 +110,10 @@ def test_a_hidden_fence_device_is_not_reported_as_missing(tmp_path: Path) -> Non
         assert "node.fence" in person.page
         preview = await person.opens("/act?action=node.fence&name=n2")
         assert "may be interrupted" in preview
-        assert "No device reaches" not in preview
+        assert "No fence device is configured" not in preview
         forecast = await person.opens("/what-if?lost=n2")
         assert "Unknown: the result depends on" in forecast
-        assert "can switch n2 off" not in forecast
+        assert "can fence n2" not in forecast
 
     as_alice(tmp_path, WELL, {STATUS: "write", **dict.fromkeys((WEB, NODES, OPTIONS), "read")}, play)
 
@@ -113,7 +122,7 @@ def test_a_node_that_may_run_hidden_resources_is_not_cleared_for_patching(tmp_pa
     async def play(person: Person) -> None:
         page = await person.opens("/patching/n1")
         assert "hidden resources may still run there" in page
-        assert "you may patch it now" not in page
+        assert "You can patch it now" not in page
 
     standby = '<instance_attributes id="s"><nvpair id="s1" name="standby" value="on"/></instance_attributes>'
     document = WELL.replace('uname="n1"/>', f'uname="n1">{standby}</node>', 1)
@@ -122,8 +131,10 @@ def test_a_node_that_may_run_hidden_resources_is_not_cleared_for_patching(tmp_pa
 
 def test_who_may_see_all_reads_no_caveat(tmp_path: Path) -> None:
     async def play(person: Person) -> None:
-        assert "Nothing that runs is interrupted" in await person.opens("/act?action=resource.unmanage&name=web")
-        assert "access list" not in person.page
-        assert "There was none in this time" in await person.opens("/history/incidents")
+        assert "No running resources will be interrupted" in await person.opens(
+            "/act?action=resource.unmanage&name=web"
+        )
+        assert "your acl" not in person.page.lower()
+        assert "No incidents were recorded in this period" in await person.opens("/history/incidents")
 
     as_alice(tmp_path, WELL, {"/cib": "write"}, play)

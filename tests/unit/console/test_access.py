@@ -36,16 +36,16 @@ def test_it_says_who_gets_in_how_and_who_is_in(tmp_path: Path) -> None:
             await entered(here, other, "bob")
             await entered(here, browser)
             told = words((await browser.get("/access")).text)
-            assert "Everybody who gets in may do everything: access lists are off" in told
-            assert "bob may do nothing: no list names this user" in told
+            assert "ACLs are disabled: every user has full access" in told
+            assert "bob has no access: no ACL applies to this user" in told
             assert "password, 1 token" in told
-            assert f"{DIGEST[:8]} alice looking only" in told
+            assert f"{DIGEST[:8]} alice read-only" in told
             found = (await browser.get("/api/v1/access")).json()
             assert [each["user"] for each in found["logins"]] == ["root", "bob"]
             assert DIGEST not in str(found)
             told = words((await browser.get("/access/users/bob")).text)
-            assert "What may bob do? bob may do everything, as access lists are off." in told
-            assert "Once access lists are switched on bob may do nothing" in told
+            assert "Permissions of bob bob has full access, because ACLs are disabled." in told
+            assert "Permissions if ACLs are enabled bob has no access" in told
             assert (await browser.get("/access/users/carol")).status_code == 404
 
     asyncio.run(play())
@@ -67,14 +67,17 @@ def test_who_does_not_manage_access_sees_and_ends_only_what_is_his(
             assert (await alice.get("/access/users/bob")).status_code == 404
             for kind, name in (("session", session), ("session", "x"), ("token", "x")):
                 answer = await alice.post("/api/v1/access/end", json={"kind": kind, "name": name}, headers=FROM_HERE)
-                assert (answer.status_code, "not his own" in answer.json()["title"]) == (403, True)
+                assert (answer.status_code, "requires write access to the ACLs" in answer.json()["title"]) == (
+                    403,
+                    True,
+                )
             assert (await bob.get("/api/v1/health")).status_code == 200
             answer = await bob.post("/api/v1/access/end", json={"kind": "token", "name": DIGEST[:8]}, headers=FROM_HERE)
             assert answer.status_code == 403
             asked = await alice.get("/access/end", params={"kind": "token", "name": DIGEST[:8]})
             assert f"Revoke the token {DIGEST[:8]}?" in asked.text
             answer = await alice.post("/access/end", data={"kind": "token", "name": DIGEST[:8]}, headers=FROM_HERE)
-            assert "The token holds no more" in answer.text
+            assert "The token was revoked" in answer.text
             assert "token" not in (tmp_path / "users").read_text()
 
     asyncio.run(play())
@@ -88,10 +91,12 @@ def test_a_login_is_ended_by_who_manages_access_and_nodes_that_do_not_know_are_n
             logins = (await bob.get("/api/v1/access")).json()["logins"]
             session = next(each["id"] for each in logins if each["user"] == "bob")
             asked = words((await browser.get("/access/end", params={"kind": "session", "name": session})).text)
-            assert "Log out bob? bob has to log in again. Orders that were given go on." in asked
+            assert (
+                "Log out bob? bob will have to log in again. Actions that have already started will continue." in asked
+            )
             assert (await bob.get("/api/v1/health")).status_code == 200
             answer = await browser.post("/access/end", data={"kind": "session", "name": session}, headers=FROM_HERE)
-            assert "It may still hold on n2" in words(answer.text)
+            assert "It may still be valid on n2" in words(answer.text)
             assert (await bob.get("/api/v1/health")).status_code == 401
             assert here.notes[-1].text == "root logged bob out"
             for wrong in ({}, {"kind": "user", "name": "bob"}, {"kind": "token", "name": "1", "x": "y"}):
@@ -104,6 +109,8 @@ def test_somebody_whose_lists_are_hidden_from_him_is_told_so(tmp_path: Path) -> 
     async def play() -> None:
         async with house(tmp_path, DOCUMENT, USERS) as here, here.browser() as browser:
             await entered(here, browser, "alice")
-            assert "alice has lists that are not shown here" in words((await browser.get("/access/users/alice")).text)
+            assert "alice has ACLs that are not visible to you" in words(
+                (await browser.get("/access/users/alice")).text
+            )
 
     asyncio.run(play())

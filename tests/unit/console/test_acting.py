@@ -48,22 +48,22 @@ def test_a_service_is_stopped_and_that_is_taken_back(tmp_path: Path) -> None:
     person = Person(tmp_path / "cib.xml", WELL)
     person.opens("/resources/web")
     told = person.opens(person.link("Stop"))
-    assert told.startswith("Stop web? This interrupts what runs web is stopped on n1 job is stopped on n2")
-    assert "In a shell crm resource stop web" in told
+    assert told.startswith("Stop web? This will interrupt running resources web is stopped on n1 job is stopped on n2")
+    assert "Command line crm resource stop web" in told
     assert person.path.read_text() == WELL
     assert person.agrees().startswith("Done: Stop web")
-    assert "is to stop" in person.browser.get("/resources/web").text
-    told = person.opens(person.link("Take it back"))
-    assert told.startswith("Take back: Stop web? Nothing that runs is interrupted.")
-    assert person.agrees().startswith("Done: Take back: Stop web")
+    assert "stop requested" in person.browser.get("/resources/web").text
+    told = person.opens(person.link("Undo"))
+    assert told.startswith("Undo: Stop web? No running resources will be interrupted.")
+    assert person.agrees().startswith("Done: Undo: Stop web")
     assert "target-role" not in person.path.read_text()
-    assert "Nothing is wrong now" in person.opens("/")
+    assert "No critical problems" in person.opens("/")
 
 
 def test_a_finding_has_the_button_that_mends_it(tmp_path: Path) -> None:
     person = Person(tmp_path / "cib.xml", SICK)
-    assert "Fix the cause, then clear the failure. Try web again" in person.opens("/")
-    told = person.opens(person.link("Try web again"))
+    assert "Fix the cause, then clear the failure. Clean up web" in person.opens("/")
+    told = person.opens(person.link("Clean up web"))
     assert "The cluster will then start web on n2" in told
     person.agrees()
     assert "fail-count" not in person.path.read_text()
@@ -73,10 +73,12 @@ def test_a_move_takes_two_clicks_and_offers_the_other_nodes(tmp_path: Path) -> N
     person = Person(tmp_path / "cib.xml", WELL)
     person.opens("/")
     told = person.opens(person.link("Move"))
-    assert told.startswith("Move web? This interrupts what runs web is down while it moves from n1 to n2")
-    assert "Or move it to n2 In a shell" in told
+    assert told.startswith("Move web? This will interrupt running resources web is down while it moves from n1 to n2")
+    assert "Or move it to n2 Command line" in told
     told = person.opens(person.link("n2"))
-    assert told.startswith("Move web to n2? This interrupts what runs web is down while it moves from n1 to n2")
+    assert told.startswith(
+        "Move web to n2? This will interrupt running resources web is down while it moves from n1 to n2"
+    )
     assert "crm resource clear web" in person.agrees()
 
 
@@ -85,7 +87,7 @@ def test_who_was_shown_less_is_asked_again(tmp_path: Path) -> None:
     assert "job is stopped" not in person.opens("/act?action=resource.stop&name=web")
     shown = person.page
     person.path.write_text(WELL)
-    assert "More would be interrupted now than you were shown." in person.agrees()
+    assert "It would now interrupt more resources than the previous preview showed." in person.agrees()
     assert person.path.read_text() == WELL
     assert person.agrees().startswith("Done")
     person.page = shown
@@ -112,7 +114,7 @@ def test_pressing_twice_does_it_once(tmp_path: Path) -> None:
         ({"action": "resource.stop", "name": "wbe"}, 404, "did you mean 'web'?"),
         ({"action": "node.standby", "name": "n9"}, 404, "n9"),
         ({"action": "resource.restart", "name": "web"}, 422, "needs a running cluster"),
-        ({"action": "resource.move", "name": "web", "node": "n1"}, 422, "runs on n1 already"),
+        ({"action": "resource.move", "name": "web", "node": "n1"}, 422, "is already running on n1"),
         ({"name": "web"}, 400, "action"),
     ],
 )
@@ -137,7 +139,7 @@ def test_nobody_agrees_for_somebody_else(tmp_path: Path) -> None:
 def test_what_may_not_be_written_has_no_buttons(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("os.access", lambda path, mode: False)
     person = Person(tmp_path / "cib.xml", SICK)
-    assert "cib.xml may not be written" in unescape(person.browser.get("/").text)
+    assert "cib.xml is not writable" in unescape(person.browser.get("/").text)
     assert 'href="/act' not in person.browser.get("/").text + person.browser.get("/resources/web").text
     assert person.browser.get("/act?action=resource.stop&name=web").status_code == 403
 

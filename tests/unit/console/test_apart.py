@@ -33,14 +33,14 @@ def test_a_refusal_and_a_fault_are_told(capfd: pytest.CaptureFixture[str]) -> No
     with pytest.raises(Failure) as refused:
         ask(refuse)
     assert (refused.value.rc, refused.value.text, refused.value.details) == (105, "there is no web", ("look again",))
-    with pytest.raises(Failure, match="could not be found out"):
+    with pytest.raises(Failure, match="ended without a result"):
         ask(lambda: [1 // 0])
     assert "ZeroDivisionError" in capfd.readouterr().err
 
 
 def test_what_never_ends_is_ended(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(side_process, "ELAPSED_S_MAX", 0.1)
-    with pytest.raises(Failure, match="could not be found out"):
+    with pytest.raises(Failure, match="ended without a result"):
         ask(lambda: time.sleep(1000))
 
 

@@ -19,8 +19,8 @@ MORE = WELL.replace(
 def test_a_page_follows_the_cluster_and_keeps_what_is_typed(console: Served, window: Window) -> None:
     window.tell("document.querySelector('input[type=search]').value = 'we'")
     console.change(SICK)
-    window.wait_for("web runs nowhere")
-    window.wait_until("document.title.startsWith('(1!) web runs nowhere')")
+    window.wait_for("web is not running")
+    window.wait_until("document.title.startsWith('(1!) web is not running')")
     assert window.tell("document.querySelector('input[type=search]').value") == "we"
     assert window.tell("document.querySelector('button.copy').ariaLabel") == "Copy crm resource cleanup web"
     assert window.tell("document.querySelectorAll('.copy').length == document.querySelectorAll('code.command').length")
@@ -29,15 +29,15 @@ def test_a_page_follows_the_cluster_and_keeps_what_is_typed(console: Served, win
 def test_what_needs_somebody_is_read_aloud_once(console: Served, window: Window) -> None:
     read = "document.getElementById('told').textContent"
     console.change(SICK)
-    window.wait_for("web runs nowhere")
-    assert window.wait_until(read) == "web runs nowhere, and job waits for it"
+    window.wait_for("web is not running")
+    assert window.wait_until(read) == "web is not running, and job waits for it"
     window.tell(f"{read} = ''")
     console.change(
         SICK.replace('epoch="5"', 'epoch="6"').replace(
             'name="stonith-enabled" value="true"', 'name="stonith-enabled" value="false"'
         )
     )
-    window.wait_for("encing is off")
+    window.wait_for("encing is disabled")
     window.wait(60_000)
     assert window.tell(read) == ""
 
@@ -51,25 +51,25 @@ def test_what_is_read_aloud_is_true_then_and_so_is_the_recovery(console: Served,
     console.change(SICK.replace('have-quorum="1"', 'have-quorum="0"'))
     window.wait_for("no quorum")
     console.change(HEALTHY)
-    window.wait_for("All is well")
-    window.wait_until("heard.at(-1) === 'All is well'")
+    window.wait_for("Cluster is healthy")
+    window.wait_until("heard.at(-1) === 'Cluster is healthy'")
     window.wait(30_000)
-    assert window.tell("heard[0]") == "web runs nowhere, and job waits for it"
-    assert window.tell("heard.at(-1)") == "All is well"
+    assert window.tell("heard[0]") == "web is not running, and job waits for it"
+    assert window.tell("heard.at(-1)") == "Cluster is healthy"
 
 
 def test_a_page_that_follows_an_order_keeps_the_focus(console: Served, window: Window, monkeypatch) -> None:
     may_end = threading.Event()
     monkeypatch.setattr("console.actions.carrying_out.wait_until_idle", lambda *_: may_end.wait(600))
     window.open(f"{console.address}/act?action=resource.unmanage&name=web")
-    window.wait_for("Nothing that runs is interrupted")
+    window.wait_for("No running resources will be interrupted")
     window.wait(2000)
-    window.click("Don't manage web")
-    window.wait_for("The cluster works on it")
+    window.click("Unmanage web")
+    window.wait_for("In progress:")
     window.tell("window.isSame = true; document.querySelector('main .buttons a:last-child').focus()")
     may_end.set()
-    window.wait_for("Done: Don't manage web")
-    assert window.tell("[window.isSame, document.activeElement.textContent]") == [True, "Now"]
+    window.wait_for("Done: Unmanage web")
+    assert window.tell("[window.isSame, document.activeElement.textContent]") == [True, "Status"]
 
 
 def test_sixteen_nodes_with_long_names_fit_on_a_screen_and_rows_are_low(console: Served, window: Window) -> None:
@@ -88,12 +88,12 @@ def test_rows_stay_in_their_places_under_a_hand(console: Served, window: Window)
     window.wait_until(f"{rows} === 'power,web,job'")
     window.tell("document.querySelector('main tr[data-key=job] a').focus()")
     console.change(MORE)
-    window.wait_for("1 change: show")
+    window.wait_for("Show 1 change")
     assert window.tell(rows) == "power,web,job"
     assert window.tell("document.activeElement.textContent") == "job"
-    window.click("1 change: show")
+    window.click("Show 1 change")
     window.wait_until(f"{rows} === 'power,web,cache,job'")
-    assert not window.says("change: show")
+    assert not window.says("Show 1 change")
     console.change(WELL)
     window.wait_until(f"{rows} === 'power,web,job'")  # nobody is there any more
 
@@ -101,7 +101,7 @@ def test_rows_stay_in_their_places_under_a_hand(console: Served, window: Window)
 def test_what_was_opened_stays_open(console: Served, window: Window) -> None:
     window.tell("document.querySelector('details.well').open = true")
     console.change(SICK)
-    window.wait_for("web runs nowhere")
+    window.wait_for("web is not running")
     assert window.tell("document.querySelector('details.well').open")
 
 
@@ -111,7 +111,7 @@ def test_a_button_stays_under_the_finger(console: Served, window: Window) -> Non
     window.point_at("n2 online")
     before = window.tell(place)
     console.change(SICK)
-    window.wait_for("web runs nowhere")
+    window.wait_for("web is not running")
     assert abs(window.tell(place) - before) < 2
 
 
@@ -128,7 +128,7 @@ def test_a_hidden_page_ends_its_stream_and_tells_by_its_title(console: Served, w
     assert window.wait_until("document.title.startsWith('(') && document.title") == "(1!) shop"
     beside.close()
     window.show()
-    window.wait_for("web runs nowhere")
+    window.wait_for("web is not running")
     while not sight.streams:
         pass
 

@@ -19,7 +19,7 @@ def test_each_is_told_by_the_node_that_answers_or_why_none_does(tmp_path: Path) 
     async def play() -> None:
         async with served(tmp_path) as (here, port), here.browser() as browser:
             await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
-            assert "No other cluster is listed" in await Person(browser).opens("/clusters")
+            assert "No other clusters are configured" in await Person(browser).opens("/clusters")
             (tmp_path / "users").write_text(USERS)
             with socket.socket() as closed:
                 closed.bind(("127.0.0.1", 0))
@@ -32,11 +32,9 @@ def test_each_is_told_by_the_node_that_answers_or_why_none_does(tmp_path: Path) 
                 there,
                 (await browser.get("/api/v1/cluster")).json()["sentence"],
             )
-            assert "no console runs there" in mail["silent"][0]
-            assert (
-                (old["tone"], old["sentence"]) == (odd["tone"], odd["sentence"]) == ("wrong", "Nothing is known of it")
-            )
-            assert "its ca.pem has to be named" in odd["silent"][0]
+            assert "no console is running there" in mail["silent"][0]
+            assert (old["tone"], old["sentence"]) == (odd["tone"], odd["sentence"]) == ("wrong", "Status unavailable")
+            assert "add that cluster's ca.pem" in odd["silent"][0]
             assert TOKEN not in (await browser.get("/clusters")).text
 
     asyncio.run(play())
@@ -45,11 +43,11 @@ def test_each_is_told_by_the_node_that_answers_or_why_none_does(tmp_path: Path) 
 @pytest.mark.parametrize(
     ("line", "told"),
     [
-        ("mail swordfish", "found 2 words"),
-        ("mail http://n1:7630 swordfish", "the second word is not 1 to 8 addresses"),
-        ("mail swordfish https://n1:7630", "the second word is not 1 to 8 addresses"),
-        ("mail https://n1:7630 ca.pem swordfish", "the file of the fourth word can't be read"),
-        ("mail https://n1:7630 swordfish clusters", "expected a certificate"),
+        ("mail swordfish", "found 2 fields"),
+        ("mail http://n1:7630 swordfish", "the second field must contain 1 to 8 URLs"),
+        ("mail swordfish https://n1:7630", "the second field must contain 1 to 8 URLs"),
+        ("mail https://n1:7630 ca.pem swordfish", "cannot read the CA file"),
+        ("mail https://n1:7630 swordfish clusters", "expected a PEM certificate"),
     ],
 )
 def test_a_wrong_line_is_named_without_its_token(tmp_path: Path, line: str, told: str) -> None:

@@ -44,7 +44,7 @@ def test_files_shadow_copies_and_reports_are_served(tmp_path: Path) -> None:
     node = PastNode(tmp_path / "report/n1/ha-log.txt", tmp_path / "report/n1/pengine", "n1")
     node.decided(5, HEALTHY)
     node.decided(9, SICK)
-    for name, says in (("shadow:trial", "No problem was found"), ("report", "web runs nowhere")):
+    for name, says in (("shadow:trial", "No problem was found"), ("report", "web is not running")):
         with console(name, tmp_path) as address:
             assert address.startswith("http://127.0.0.1:")
             assert says in first_page(address)

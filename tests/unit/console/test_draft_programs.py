@@ -84,7 +84,7 @@ def test_a_draft_is_made_changed_looked_at_and_applied_once(program: Program) ->
     shown = program.asks("GET", f"{here}/effects")
     assert "start vip on n1" in shown["preview"]["will"]
     agreed = f'{{"expect": "{shown["expect"]}"}}'
-    assert 'is "0.5" by now' in program.asks("POST", f"{here}/commit", agreed, 412, if_match='"0.4"')["title"]
+    assert 'is now "0.5"' in program.asks("POST", f"{here}/commit", agreed, 412, if_match='"0.4"')["title"]
     assert program.path.read_text() == WELL
     jobs = [program.asks("POST", f"{here}/commit", agreed, if_match='"0.5"') for _ in range(2)]
     assert program.settled(jobs[0])["state"] == "done"
@@ -98,16 +98,16 @@ def test_a_draft_is_made_changed_looked_at_and_applied_once(program: Program) ->
 @pytest.mark.parametrize(
     ("method", "address", "content", "kind", "status", "says"),
     [
-        ("POST", "lines", "primitve x Dummy", "text/x-crm", 422, "lines that cannot be understood"),
+        ("POST", "lines", "primitve x Dummy", "text/x-crm", 422, "has syntax errors"),
         ("POST", "lines", "group g nobody", "text/x-crm", 422, "nobody"),
-        ("PUT", "objects/web", "<primitive", "application/xml", 422, "not XML"),
+        ("PUT", "objects/web", "<primitive", "application/xml", 422, "nvalid XML"),
         ("PUT", "objects/web", "{}", "text/html", 415, "expected one of"),
-        ("PUT", "objects/web", "[1]", "application/json", 400, "can't be read"),
+        ("PUT", "objects/web", "[1]", "application/json", 400, "nvalid request body"),
         ("PUT", "objects/wbe", "{}", "application/json", 404, "did you mean 'web'"),
         ("DELETE", "objects/wbe", "", "", 422, "did you mean 'web'"),
-        ("POST", "decide", '{"name": "web", "whose": "mine"}', "", 422, "nothing has to be decided"),
-        ("POST", "commit", '{"expect": "x"}', "", 400, "was not made here"),
-        ("GET", "effects", "", "", 400, "nothing differs"),
+        ("POST", "decide", '{"name": "web", "whose": "mine"}', "", 422, "no longer has a conflict"),
+        ("POST", "commit", '{"expect": "x"}', "", 400, "is not valid for this console"),
+        ("GET", "effects", "", "", 400, "does not differ"),
     ],
 )
 def test_what_can_not_be_done_is_refused_and_changes_nothing(
@@ -124,7 +124,7 @@ def test_what_the_cluster_would_refuse_is_named_with_its_object(program: Program
     here = f"drafts/{draft['id']}"
     errors = [each for each in program.asks("GET", f"{here}/problems")["problems"] if each["severity"] == "error"]
     assert [each["object"] for each in errors] == ["first"]
-    assert "names 'nobody', but nothing has that id" in program.asks("GET", f"{here}/effects", status=422)["detail"]
+    assert "refers to 'nobody', which does not exist" in program.asks("GET", f"{here}/effects", status=422)["detail"]
 
 
 def test_a_foreign_page_changes_nothing(program: Program) -> None:

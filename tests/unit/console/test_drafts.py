@@ -14,7 +14,7 @@ from tests.unit.console.clusters import HOSTILE_TEXT, SECRET, WELL
 from tests.unit.console.drafting import HERE, Editor
 from tests.unit.crmsh.shell import run
 
-SEE, APPLY = "See what it leads to", "Apply"
+SEE, APPLY = "Preview", "Apply"
 
 
 @pytest.fixture
@@ -23,41 +23,41 @@ def editor(tmp_path: Path) -> Editor:
 
 
 def test_one_value_of_a_resource_is_changed_in_three_steps(editor: Editor) -> None:
-    assert editor.opens("/drafts/new?object=web").startswith("Change web")
+    assert editor.opens("/drafts/new?object=web").startswith("Edit web")
     told = editor.presses(SEE, meta__priority="7")
-    assert told.startswith("Change web A draft: nothing is changed before you apply it.")
+    assert told.startswith("Draft: web Nothing changes until you apply the draft.")
     assert "+ meta priority=7" in told
-    assert "Nothing that runs is interrupted." in told
+    assert "No running resources will be interrupted." in told
     assert editor.path.read_text() == WELL
     assert editor.presses(APPLY).startswith("Done: Apply the draft of web")
     assert 'name="priority" value="7"' in editor.path.read_text()
     assert "web applied" in editor.opens("/drafts")
-    assert editor.follows("web").startswith("Applied This was applied.")
+    assert editor.follows("web").startswith("Applied This draft has been applied.")
 
 
 def test_what_was_applied_is_taken_back(editor: Editor) -> None:
     editor.opens("/drafts/new?object=web")
     editor.presses(SEE, meta__priority="7")
     editor.presses(APPLY)
-    assert editor.follows("Take it back").startswith("Take back: Apply the draft of web?")
-    assert editor.presses("Take back: Apply the draft of web").startswith("Done")
+    assert editor.follows("Undo").startswith("Undo: Apply the draft of web?")
+    assert editor.presses("Undo: Apply the draft of web").startswith("Done")
     assert "priority" not in editor.path.read_text()
 
 
 def test_a_draft_has_several_changes_which_are_undone_one_by_one(editor: Editor) -> None:
     editor.opens("/drafts/new?kind=primitive&agent=IPaddr2")
     editor.presses(SEE, id="vip", params__ip="192.0.2.7")
-    editor.follows("Change or add something else")
-    editor.follows("A group")
+    editor.follows("Add more changes")
+    editor.follows("Group")
     told = editor.presses(SEE, id="site", members="vip web")
-    assert "Change site, vip" in told
+    assert "Draft: site, vip" in told
     assert "+group site vip web" in told
     assert "start vip on n1" in told
     told = editor.presses("Undo: site")
     assert "group" not in told
     assert "+group site vip web" in editor.presses("Redo: site")
-    assert "vip" in editor.presses("Leave it out")
-    editor.presses("Undo: site as it was")
+    assert "vip" in editor.presses("Remove from draft")
+    editor.presses("Undo: site reverted")
     editor.presses(APPLY)
     assert editor.path.read_text().index('<group id="site">') < editor.path.read_text().index('<primitive id="vip"')
     assert "fail" not in editor.opens("/resources/vip")
@@ -66,8 +66,8 @@ def test_a_draft_has_several_changes_which_are_undone_one_by_one(editor: Editor)
 def test_what_was_thrown_away_can_be_had_back(editor: Editor) -> None:
     editor.opens("/drafts/new?object=web")
     draft = editor.presses(SEE, meta__priority="7")
-    assert "The draft of web was thrown away." in editor.presses("Throw the draft away")
-    assert editor.presses("Have it back") == draft
+    assert "The draft of web was discarded." in editor.presses("Discard draft")
+    assert editor.presses("Restore") == draft
 
 
 def test_nobody_has_more_drafts_than_he_can_look_after(editor: Editor) -> None:
@@ -76,7 +76,7 @@ def test_nobody_has_more_drafts_than_he_can_look_after(editor: Editor) -> None:
         editor.presses(SEE, meta__priority=str(number + 1))
     editor.opens("/drafts/new?object=web")
     told = editor.presses(SEE, meta__priority="99")
-    assert f"You have {OF_EACH_MAX} drafts, and there can't be more: apply one, or throw one away" in told
+    assert f"You have reached the limit of {OF_EACH_MAX} drafts: apply or discard one first" in told
     assert editor.fields(SEE)["meta.priority"] == "99"
 
 
@@ -87,7 +87,7 @@ def test_a_value_that_can_not_be_right_keeps_all_that_was_typed(editor: Editor) 
     assert "found 'much'" in told
     assert editor.fields(SEE)["params.fake"] == "typed"
     assert editor.fields(SEE)["meta.priority"] == "much"
-    assert "+ params fake=typed" in editor.presses("Save all the same")
+    assert "+ params fake=typed" in editor.presses("Save anyway")
     assert editor.path.read_text() == WELL
 
 
@@ -137,7 +137,7 @@ def test_a_form_makes_what_its_line_makes(
 
 def test_form_lines_and_xml_are_the_same_object(editor: Editor) -> None:
     editor.opens("/drafts/new?object=web")
-    editor.presses("Lines", meta__priority="7")
+    editor.presses("crm syntax", meta__priority="7")
     assert editor.fields(SEE)["text"] == "primitive web Dummy \\\n\tmeta priority=7\n"
     editor.presses("XML", text="primitive web Dummy meta priority=7 op monitor interval=9s")
     text = editor.fields(SEE)["text"]
@@ -164,7 +164,7 @@ def test_what_a_form_can_not_show_stays(editor: Editor) -> None:
 def test_what_has_no_form_is_changed_as_lines(editor: Editor, line: str) -> None:
     editor.opens("/drafts/new?kind=text")
     editor.presses(SEE, text=line)
-    editor.follows("Change it")
+    editor.follows("Edit")
     assert "Form" not in editor.buttons()
     assert editor.fields(SEE)["text"].split()[:2] == line.split()[:2]
     assert editor.presses(APPLY if APPLY in editor.buttons() else SEE)
@@ -194,10 +194,14 @@ def test_faulty_lines_are_named_and_stay(editor: Editor) -> None:
 @pytest.mark.parametrize(
     ("view", "text", "says"),
     [
-        ("xml", '<primitive id="web"><primitive id="web"/></primitive>', "that of the element and of one in it"),
-        ("xml", '<!DOCTYPE a [<!ENTITY b SYSTEM "file:///etc/hostname">]><primitive id="&b;"/>', "not XML"),
+        (
+            "xml",
+            '<primitive id="web"><primitive id="web"/></primitive>',
+            "used by both the element and a resource inside it",
+        ),
+        ("xml", '<!DOCTYPE a [<!ENTITY b SYSTEM "file:///etc/hostname">]><primitive id="&b;"/>', "nvalid XML"),
         ("xml", "<cib/>", "<cib> is not an object of the configuration"),
-        ("text", "primitive web Dummy params fake=\x01", "can't stand in a document"),
+        ("text", "primitive web Dummy params fake=\x01", "contains a control character"),
         ("text", "commit", "is a command, not an object"),
     ],
 )
@@ -216,7 +220,7 @@ def test_secrets_are_masks_and_masks_are_secrets(editor: Editor) -> None:
         editor.presses(SEE, **changed)
         assert SECRET not in editor.page
         draft = editor.address
-        assert "Change power" in editor.presses(APPLY) or "Done" in editor.page
+        assert "Draft: power" in editor.presses(APPLY) or "Done" in editor.page
         assert 'value="n2 n1"' in editor.path.read_text()
         assert f'value="{SECRET}"' in editor.path.read_text()
         assert SECRET not in editor.opens(draft) + editor.page
@@ -239,12 +243,12 @@ def test_a_draft_comes_back_from_what_the_browser_has_kept(tmp_path: Path, edito
     kept = re.search(r'data-kept="([^"]*)"', editor.page)
     assert kept is not None
     other = Editor(tmp_path / "other.xml", WELL)
-    assert other.opens(editor.address).startswith("This draft is not here any more")
+    assert other.opens(editor.address).startswith("Draft not found")
     answer = other.browser.post("/drafts", data={"kept": unescape(kept[1])}, headers=HERE)
     told = other.sees(answer)
     assert '+ params password="******" pcmk_host_list=n1' in told.replace("- params", "+ params")
-    assert "Password is secret, and not known here any more: type it again" in told
-    other.follows("Change it")
+    assert "The value of the secret password is no longer available: enter it again" in told
+    other.follows("Edit")
     other.presses(SEE, params__password="typed-again")
     other.presses(APPLY)
     assert 'value="n1"' in other.path.read_text()
@@ -268,8 +272,8 @@ def test_texts_of_others_stay_texts(tmp_path: Path) -> None:
     [
         ("/drafts/new?object=wbe", 404, "did you mean 'web'?"),
         ("/drafts/new?kind=clown", 400, "did you mean 'clone'?"),
-        ("/drafts/new?kind=primitive&agent=nosuch:x", 404, "'nosuch' is not a class of agents"),
-        ("/drafts/12345678", 404, "This draft is not here any more"),
+        ("/drafts/new?kind=primitive&agent=nosuch:x", 404, "'nosuch' is not an agent class"),
+        ("/drafts/12345678", 404, "Draft not found"),
         ("/wizards/apahce", 404, "did you mean 'apache'?"),
     ],
 )

@@ -6,7 +6,7 @@ from tests.unit.console.chromium import READY, Window
 from tests.unit.console.clusters import SICK
 from tests.unit.console.served import Served, log_in
 
-BACK = "What you had typed here is back."
+BACK = "Your unsaved input was restored"
 
 
 def typed(name: str, value: str) -> str:
@@ -28,7 +28,7 @@ def pressed(text: str) -> str:
 
 def test_what_is_typed_and_drafts_outlive_changes_logins_and_the_server(console: Served, window: Window) -> None:
     window.open(f"{console.address}/drafts/new?object=power")
-    window.wait_for("Change power")
+    window.wait_for("Edit power")
     window.wait_until(READY)
     window.tell(typed("params.ip", "192.0.2.9"))
     window.tell(typed("params.password", "typed-secret"))
@@ -36,7 +36,7 @@ def test_what_is_typed_and_drafts_outlive_changes_logins_and_the_server(console:
     assert "Expected a whole number" in window.tell("document.querySelector('.problem').textContent")
     window.tell(typed("params.ipport", ""))
     console.change(SICK)
-    window.wait_for("web runs nowhere")
+    window.wait_for("web is not running")
     assert window.tell(value("params.ip")) == "192.0.2.9"
     window.tell("location.reload()")
     window.wait_for(BACK)
@@ -44,27 +44,27 @@ def test_what_is_typed_and_drafts_outlive_changes_logins_and_the_server(console:
     assert window.tell(value("params.password")) == "******"
     assert "typed-secret" not in window.tell("JSON.stringify({ ...localStorage, ...sessionStorage })")
     window.tell("fetch('/logout', { method: 'POST' })")
-    window.tell(pressed("See what"))
+    window.tell(pressed("Preview"))
     window.wait_for("Log in")
     console.let_in(window)
     window.open(f"{console.address}/drafts/new?object=power")
     window.wait_for(BACK)
-    window.tell(pressed("See what"))
-    window.wait_for("What it leads to")
+    window.tell(pressed("Preview"))
+    window.wait_for("Save for later")
     window.wait_until(READY)
     assert window.tell("Object.keys(localStorage).filter((key) => key.startsWith('typed:')).length") == 0
     window.tell("fetch(`/api/v1/drafts/${document.getElementById('draft').dataset.draft}`, { method: 'DELETE' })")
     window.tell("location.reload()")
-    window.wait_for("This draft is not here any more")
-    window.wait_for("Go on with power")
-    window.tell(pressed("Go on with power"))
-    window.wait_for("What it leads to")
+    window.wait_for("Draft not found")
+    window.wait_for("Restore the draft of power")
+    window.tell(pressed("Restore the draft of power"))
+    window.wait_for("Save for later")
     assert "ip=192.0.2.9" in window.tell("document.querySelector('.changes').textContent")
     window.wait_until(READY)
-    window.tell(pressed("Throw the draft away"))
-    window.wait_for("was thrown away")
+    window.tell(pressed("Discard draft"))
+    window.wait_for("was discarded")
     window.wait_until(READY)
-    assert not window.says("Go on with")
+    assert not window.says("Restore the draft of")
     # It takes a device's password for a login, and tells that a draft was not found, as it was to be.
     expected = ('"source": "recommendation"', "status of 404")
     window.complaints[:] = [each for each in window.complaints if not any(text in each for text in expected)]
@@ -73,7 +73,7 @@ def test_what_is_typed_and_drafts_outlive_changes_logins_and_the_server(console:
 def test_what_one_has_typed_is_not_the_next_ones(console: Served, window: Window) -> None:
     def types_and(leaves: str) -> None:
         window.open(f"{console.address}/drafts/new?object=web")
-        window.wait_for("Change web")
+        window.wait_for("Edit web")
         window.wait_until(READY)
         assert not window.says(BACK)
         window.tell(typed("meta.priority", "7"))

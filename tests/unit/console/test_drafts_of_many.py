@@ -14,7 +14,7 @@ from tests.unit.console.drafting import Editor
 from tests.unit.console.living import HOST, house, user_line
 from tests.unit.crmsh.shell import run
 
-SEE, APPLY = "See what it leads to", "Apply"
+SEE, APPLY = "Preview", "Apply"
 
 
 @pytest.fixture
@@ -47,33 +47,33 @@ def test_changes_of_others_stay(editor: Editor) -> None:
 def test_another_value_of_the_same_resource_stays_too(editor: Editor) -> None:
     somebody_else(editor, "rsc_defaults d: priority=1", "delete job-last", "location l web 5: n1")
     run(editor.path, "resource meta web set is-managed false")
-    assert "Somebody else has changed" not in editor.opens(editor.address)
+    assert "Conflict" not in editor.opens(editor.address)
     editor.presses(APPLY)
     assert "priority=7" in shown(editor)
     assert "is-managed=false" in shown(editor)
 
 
-@pytest.mark.parametrize(("button", "result"), [("Take theirs", "priority=3"), ("Take yours", "priority=7")])
+@pytest.mark.parametrize(("button", "result"), [("Keep theirs", "priority=3"), ("Keep yours", "priority=7")])
 def test_what_contradicts_is_decided_before_it_is_applied(editor: Editor, button: str, result: str) -> None:
     run(editor.path, "resource meta web set priority 3")
     editor.opens("/drafts/new?object=job")
-    draft = editor.follows("change it there")
+    draft = editor.follows("continue in that draft")
     editor.presses(SEE, meta__priority="9")
     told = editor.opens(editor.address)
-    assert draft.startswith("Change job")
-    assert "Somebody else has changed primitive web as well" in told
+    assert draft.startswith("Edit job")
+    assert "Conflict: another user has also changed primitive web" in told
     assert editor.page.count("/edit?object=web") == 2
-    assert "Lines with + are yours. primitive web Dummy - meta priority=3 + meta priority=7 Take theirs" in told
-    assert "What it was before both primitive web Dummy" in told
-    assert "It can be applied once you have decided about that." in told
+    assert "Lines with + are yours. primitive web Dummy - meta priority=3 + meta priority=7 Keep theirs" in told
+    assert "Original version primitive web Dummy" in told
+    assert "Resolve the conflicts before you apply the draft." in told
     assert APPLY not in editor.buttons()
-    assert "Somebody else" not in editor.presses(button)
+    assert "Conflict" not in editor.presses(button)
     editor.presses(APPLY)
     assert result in shown(editor)
     assert "priority=9" in shown(editor)
 
 
-@pytest.mark.parametrize(("button", "port"), [("Take theirs", "5434"), ("Take yours", "5433")])
+@pytest.mark.parametrize(("button", "port"), [("Keep theirs", "5434"), ("Keep yours", "5433")])
 def test_a_conflict_in_a_group_is_about_what_both_changed(editor: Editor, button: str, port: str) -> None:
     somebody_else(
         editor, *(f"primitive {each}" for each in ("db Dummy fake=5432", "www Dummy fake=old", "ip Dummy fake=1"))
@@ -81,12 +81,12 @@ def test_a_conflict_in_a_group_is_about_what_both_changed(editor: Editor, button
     somebody_else(editor, "group shop ip db www")
     for name, before, after in (("db", "5432", "5433"), ("ip", "fake=1", "fake=2")):
         editor.opens(f"{editor.address}/edit?object={name}")
-        editor.presses("Lines")
+        editor.presses("crm syntax")
         editor.presses(SEE, text=editor.fields(SEE)["text"].replace(before, after))
     run(editor.path, "resource param db set fake 5434")
     run(editor.path, "resource param www set fake new")
     told = editor.opens(editor.address)
-    assert "are yours. primitive db Dummy - params fake=5434 + params fake=5433 Take theirs" in told
+    assert "are yours. primitive db Dummy - params fake=5434 + params fake=5433 Keep theirs" in told
     editor.presses(button)
     editor.presses(APPLY)
     assert sorted(re.findall(r"fake=(\w+)", shown(editor))) == ["2", port, "new"]
@@ -95,15 +95,15 @@ def test_a_conflict_in_a_group_is_about_what_both_changed(editor: Editor, button
 def test_what_contradicts_can_be_made_one_of_both(editor: Editor) -> None:
     run(editor.path, "resource meta web set priority 3")
     editor.opens(editor.address)
-    editor.follows("Make one of both")
+    editor.follows("Merge manually")
     assert editor.fields(SEE)["meta.priority"] == "7"
-    assert "Somebody else" not in editor.presses(SEE, meta__priority="5")
+    assert "Conflict" not in editor.presses(SEE, meta__priority="5")
     editor.presses(APPLY)
     assert "priority=5" in shown(editor)
 
 
 def test_who_undoes_a_step_takes_back_nothing_of_others(editor: Editor) -> None:
-    editor.follows("Change or add something else")
+    editor.follows("Add more changes")
     editor.follows("job")
     editor.presses(SEE, meta__priority="9")
     somebody_else(editor, "primitive other Dummy")
@@ -118,12 +118,12 @@ def test_who_goes_on_after_applying_has_nothing_to_decide_about_what_came_later(
     draft = editor.address
     editor.presses(APPLY)
     run(editor.path, "resource meta web set priority 3")
-    assert editor.opens(draft).startswith("Applied This was applied.")
-    editor.follows("Change or add something else")
+    assert editor.opens(draft).startswith("Applied This draft has been applied.")
+    editor.follows("Add more changes")
     editor.follows("job")
     told = editor.presses(SEE, meta__priority="9")
-    assert told.startswith("Change job")
-    assert "Somebody else" not in told
+    assert told.startswith("Draft: job")
+    assert "Conflict" not in told
     editor.presses(APPLY)
     assert "priority=3" in shown(editor)
     assert "priority=9" in shown(editor)
@@ -132,13 +132,13 @@ def test_who_goes_on_after_applying_has_nothing_to_decide_about_what_came_later(
 def test_a_resource_that_is_gone_meanwhile_is_asked_about(editor: Editor) -> None:
     told = somebody_else(editor, "delete web")
     assert "Lines with + are yours. +primitive web Dummy" in told
-    assert "This draft changes nothing" in editor.presses("Take theirs")
+    assert "This draft changes nothing" in editor.presses("Keep theirs")
 
 
 def test_a_commit_between_the_last_look_and_the_press_is_not_overwritten(editor: Editor) -> None:
     run(editor.path, "resource meta web set priority 3")
     told = editor.presses(APPLY)
-    assert "somebody else has changed primitive web meanwhile: decide in the draft" in told.lower()
+    assert "another user has changed primitive web: resolve the conflict in the draft" in told.lower()
     assert "priority=3" in shown(editor)
 
 
@@ -147,7 +147,7 @@ def test_nobody_applies_what_he_was_not_shown(editor: Editor) -> None:
     editor.opens(f"{draft}/edit?object=web")
     editor.presses(SEE, meta__priority="8")
     editor.page = shown_first
-    assert "the draft was changed since you were shown what it leads to" in editor.presses(APPLY).lower()
+    assert "the draft has changed since the preview" in editor.presses(APPLY).lower()
     assert editor.path.read_text() == WELL
 
 

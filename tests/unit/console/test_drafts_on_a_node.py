@@ -34,7 +34,7 @@ async def presses(browser: httpx2.AsyncClient, page: str, button: str, **typed: 
 async def changes(browser: httpx2.AsyncClient, address: str, **typed: str) -> str:
     """Fill in a form and apply what it makes; what came of it."""
     page = (await browser.get(f"/drafts/new?{address}")).text
-    draft = (await presses(browser, page, "See what it leads to", **typed)).text
+    draft = (await presses(browser, page, "Preview", **typed)).text
     return words((await presses(browser, draft, "Apply")).text)
 
 
@@ -53,11 +53,11 @@ def test_who_applies_a_draft_can_do_no_more_than_his_list_says(tmp_path: Path) -
             told = await changes(bob, "object=web_site", meta__priority="7")
             assert told.startswith("Done: Apply the draft of web_site"), told
             form = (await bob.get("/drafts/new?kind=property")).text
-            preview = await presses(bob, form, "See what it leads to", **{"property.cluster-name": "his"})
+            preview = await presses(bob, form, "Preview", **{"property.cluster-name": "his"})
             if NOT_CHECKED in words(preview.text):  # on a slow machine, only the order itself is rejected
                 preview = await presses(bob, preview.text, "Apply")
             told = words(preview.text)
-            assert "access lists do not let user bob create" in told
+            assert "ACLs do not allow user bob to create" in told
             draft = (await bob.get("/drafts")).text.partition('data-draft="')[2].partition('"')[0]
             assert (await root.get(f"/drafts/{draft}")).status_code == 404
             assert (await root.get(f"/api/v1/drafts/{draft}/changes")).status_code == 404

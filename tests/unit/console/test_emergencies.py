@@ -66,11 +66,13 @@ def test_who_says_that_a_node_is_off_has_read_what_a_mistake_does(
 ) -> None:
     async def play(here: House, person: Person) -> None:
         told = await person.opens("/act?action=node.confirm-off&name=n2")
-        assert "If n2 still runs, two nodes write to the same disks, and their data is lost." in told
+        assert "If n2 is still running, two nodes can write to the same disks and corrupt data." in told
         assert "The cluster will then start web on n1 start job on n1" in told
-        assert "it is “n2”" in await person.agrees("n2 is off", confirm="n1")
+        assert "Type “n2”" in await person.agrees("Confirm that n2 is powered off", confirm="n1")
         assert here.controller.orders == []
-        assert (await person.agrees("n2 is off", confirm="N2 ")).startswith("Done: n2 is off")
+        assert (await person.agrees("Confirm that n2 is powered off", confirm="N2 ")).startswith(
+            "Done: Confirm that n2 is powered off"
+        )
         assert [type(order) for order in here.controller.orders] == [ConfirmFenced]
         assert "web ocf:heartbeat:Dummy Started n1" in await person.opens("/resources")
 
@@ -85,10 +87,9 @@ def test_a_node_is_fenced_by_its_typed_name(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         told = await person.opens("/act?action=node.fence&name=n2")
         assert (
-            "Node n2 is fenced: it is switched off or restarted at once job is down while it moves from n2 to n1"
-            in told
+            "Node n2 is fenced: it is powered off or reset immediately job is down while it moves from n2 to n1" in told
         )
-        assert "it is “n2”" in await person.agrees("Fence n2")
+        assert "Type “n2”" in await person.agrees("Fence n2")
         assert "n2 was fenced (reboot) by power" in await person.agrees("Fence n2", confirm="n2")
         assert [type(order) for order in here.controller.orders] == [Fence]
 
@@ -97,7 +98,9 @@ def test_a_node_is_fenced_by_its_typed_name(tmp_path: Path) -> None:
 
 def test_a_node_that_is_heard_is_not_off(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
-        assert "The cluster hears n2: it is not off" in await person.opens("/act?action=node.confirm-off&name=n2")
+        assert "Cannot confirm n2 as down: it is still online" in await person.opens(
+            "/act?action=node.confirm-off&name=n2"
+        )
 
     at_night(tmp_path, WELL, play)
 
@@ -108,7 +111,7 @@ def test_nobody_who_has_to_act_waits_for_a_simulation(tmp_path: Path, monkeypatc
 
     async def play(here: House, person: Person) -> None:
         told = await person.opens("/act?action=resource.stop&name=web")
-        assert "What this interrupts is still being found out." in told
+        assert "The preview is still being calculated." in told
         assert 'target-role"' not in here.controller.document
         expect = re.search(r'name="expect" value="([^"]*)"', person.page)
         assert expect is not None
@@ -120,7 +123,7 @@ def test_nobody_who_has_to_act_waits_for_a_simulation(tmp_path: Path, monkeypatc
         while '"state":"working"' in (await person.browser.get(f"/api/v1{answers[0].headers['location']}")).text:
             pass
         assert here.controller.document.count('name="target-role"') == 1
-        assert "job runs nowhere" in await person.opens("/"), "others are not held up"
+        assert "job is not running" in await person.opens("/"), "others are not held up"
 
     at_night(tmp_path, WELL, play)
 
@@ -131,7 +134,7 @@ def test_what_does_damage_needs_a_login_of_these_minutes(tmp_path: Path, monkeyp
         shown = person.page
         monkeypatch.setattr(confirming, "FRESH_LOGIN_S", -1)
         told = await person.agrees("Fence n2", confirm="n2")
-        assert "You have to log in again first." in told
+        assert "Log in again first." in told
         back = urlsplit(re.findall(r'href="(/login[^"]*)"', person.page)[0]).query
         assert parse_qs(back) == {"to": ["/act?action=node.fence&name=n2"]}
         assert here.controller.orders == []
@@ -150,8 +153,8 @@ def test_who_can_not_be_heard_to_the_end_is_not_told_that_it_failed(
     async def play(here: House, person: Person) -> None:
         await person.opens("/act?action=resource.stop&name=web")
         told = await person.agrees("Stop web")
-        assert told.startswith("What came of it is not known here: Stop web")
-        assert "What was ordered still holds." in told
+        assert told.startswith("Result unknown: Stop web")
+        assert "The request remains in effect" in told
 
     at_night(tmp_path, WELL, play)
 
@@ -188,7 +191,7 @@ def test_what_removes_a_service_that_runs_needs_its_name_whatever_the_order_is_c
         draft = (await person.browser.post("/api/v1/drafts", headers=FROM_HERE)).headers["location"]
         await person.browser.delete(f"{draft}/objects/web", headers=FROM_HERE)
         shown = (await person.browser.get(f"{draft}/effects")).json()
-        assert shown["preview"]["damage"] == "web runs and is not in the new configuration: the cluster will stop it"
+        assert shown["preview"]["damage"] == "web is running but not in the new configuration: the cluster will stop it"
         refused = await person.browser.post("/api/v1/actions", json={"expect": shown["expect"]}, headers=FROM_HERE)
         assert (refused.status_code, here.controller.writers) == (403, [])
         agreement = {"expect": shown["expect"], "confirm": "web"}
@@ -202,7 +205,7 @@ def test_a_removal_promises_no_stop_that_the_cluster_would_not_make(tmp_path: Pa
         draft = (await person.browser.post("/api/v1/drafts", headers=FROM_HERE)).headers["location"]
         await person.browser.delete(f"{draft}/objects/web", headers=FROM_HERE)
         shown = (await person.browser.get(f"{draft}/effects")).json()["preview"]
-        told = "web is not in the new configuration, and goes on running, because of stop-removed-resources=false"
+        told = "web is not in the new configuration but will keep running because of stop-removed-resources=false"
         assert (shown["damage"], shown["confirm"], shown["interrupts"]) == (told, "web", [])
 
     kept = '<nvpair id="kept" name="stop-orphan-resources" value="false"/></cluster_property_set>'
@@ -211,8 +214,8 @@ def test_a_removal_promises_no_stop_that_the_cluster_would_not_make(tmp_path: Pa
 
 def test_who_fences_the_node_that_answers_him_or_one_out_of_reach_knows_it_before(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
-        assert "n1 is the node that answers you" in await person.opens("/act?action=node.fence&name=n1")
+        assert "This console runs on n1" in await person.opens("/act?action=node.fence&name=n1")
         told = await person.opens("/act?action=node.fence&name=n2")
-        assert "No device reaches n2, as far as the configuration says: then it is not fenced." in told
+        assert "No fence device is configured for n2, so fencing is expected to fail." in told
 
     at_night(tmp_path, WELL.replace('value="n1 n2"', 'value="n1"'), play)

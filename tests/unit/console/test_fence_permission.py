@@ -1,4 +1,4 @@
-"""Fencing is offered only to users who may write the node's status, even if they can read everything."""
+"""Fencing is disabledered only to users who may write the node's status, even if they can read everything."""
 
 from pathlib import Path
 

@@ -53,11 +53,11 @@ def headline(page: str) -> tuple[str, str]:
 @pytest.mark.parametrize(
     ("document", "tone", "sentence", "chip"),
     [
-        (HEALTHY, "off", "No problem was found", "web runs on n1 Stop Move job runs on n2 Stop Move"),
-        (SICK, "wrong", "web runs nowhere", "web down job down"),
-        (MENDED, "busy", "job is down, and is being started on n", "job changing on n"),
-        (LOST, "busy", "web counts as down, and waits for the fencing of n2", "web waits"),
-        (PATCHED, "risk", "Nothing is wrong now", "web runs on n1"),
+        (HEALTHY, "off", "No problem was found", "web running on n1 Stop Move job running on n2 Stop Move"),
+        (SICK, "wrong", "web is not running", "web down job down"),
+        (MENDED, "busy", "job is down and is being started on n", "job changing on n"),
+        (LOST, "busy", "web is considered down and is waiting for the fencing of n2", "web waiting"),
+        (PATCHED, "risk", "No critical problems", "web running on n1"),
     ],
     ids=["well", "sick", "mended", "lost", "patched"],
 )
@@ -66,7 +66,7 @@ def test_red_is_for_what_nobody_is_at_work_on(tmp_path: Path, document, tone, se
     assert headline(page)[0] == tone
     assert headline(page)[1].startswith(sentence)
     assert chip in words(page).partition("Services ")[2]
-    assert "Stop everything" not in page
+    assert "Stop all resources" not in page
 
 
 def test_a_fencing_that_fails_makes_it_red_and_leads_there(tmp_path: Path) -> None:
@@ -75,8 +75,8 @@ def test_a_fencing_that_fails_makes_it_red_and_leads_there(tmp_path: Path) -> No
     async def play(here: House, person: Person) -> None:
         told = await says_soon(person, "the switch refuses")
         assert headline(person.page)[0] == "wrong"
-        assert "What waits until it is certain that the node is off" in told
-        assert '<a href="/fencing">What was tried' in person.page
+        assert "Actions blocked by fencing" in told
+        assert '<a href="/fencing">Fencing attempts' in person.page
 
     at_night(
         tmp_path,
@@ -88,7 +88,7 @@ def test_a_fencing_that_fails_makes_it_red_and_leads_there(tmp_path: Path) -> No
 
 def test_of_many_services_those_are_shown_that_are_not_well(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", mixed(4, 120, "idle", fencing=True))
-    assert re.search(r"Services \d+ run Nodes", words(browser.get("/").text))
+    assert re.search(r"Services \d+ running Nodes", words(browser.get("/").text))
     listed = browser.get("/resources").text
     assert "depth1" not in listed, "groups that are well are one line"
     assert "depth1" in browser.get("/resources?state=well").text
@@ -106,12 +106,12 @@ def test_incidents_are_on_it_and_have_pages(tmp_path: Path, monkeypatch) -> None
     async def play(here: House, person: Person) -> None:
         here.controller.incidents = [Incident(["n2"], steps, [outage], ["job"], ["n2"], at + 4000, key="k")]
         here.controller.change(HEALTHY)
-        told = await says_soon(person, "Last incidents")
-        assert told.startswith("All is well since ")
-        assert "n2 lost (no answer on any link); fenced after 1.0 s; job on n1 after 4.0 s, away for 2 to 6 s" in told
+        told = await says_soon(person, "Recent incidents")
+        assert told.startswith("Cluster is healthy since ")
+        assert "n2 lost (no heartbeat on any link) job was down for 2 to 6 s" in told
         told = await person.opens(re.search(r"/history/incidents/\d+", person.page)[0])
-        assert "job was away for 2 to 6 s, and came back on n1." in told
-        assert "n2 fenced" in told
+        assert "job was down for 2 to 6 s, and recovered on n1." in told
+        assert re.search(r"\(\+1 s\) n2 fenced .* \(\+4 s\) job recovered on n1", told)
         assert "Available job " in await person.opens("/history/incidents")
         assert (await person.browser.get("/history/incidents/1000")).status_code == 404
 
@@ -132,17 +132,17 @@ def test_a_large_cluster_is_read_only_when_another_page_is_opened(tmp_path: Path
             await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
             person = Person(browser)
             told = await person.opens("/")
-            assert told.startswith("All services run The configuration was not looked at")
-            assert "web runs on n1 job runs on n2 Nodes 2 of 2 nodes are there, with quorum" in told
+            assert told.startswith("All services are running The configuration was not checked")
+            assert "web running on n1 job running on n2 Nodes 2 of 2 nodes online, with quorum" in told
             becomes(here, LOST)
-            told = await says_soon(person, "n2 does not answer")
-            assert told.startswith("web counts as down, and waits for the fencing of n2")
+            told = await says_soon(person, "n2 is not responding")
+            assert told.startswith("web is considered down and is waiting for the fencing of n2")
             assert here.controller.subscribed == 0
 
-            assert "it is being read" in (await browser.get("/resources")).text
+            assert "oading the CIB of this large cluster" in (await browser.get("/resources")).text
             await says_soon(person, "Constraints", "/resources")
             assert here.controller.subscribed == 1
-            assert "was not looked at" not in await person.opens("/")
+            assert "was not checked" not in await person.opens("/")
 
     asyncio.run(night())
 
@@ -186,7 +186,5 @@ def test_what_if_names_what_is_disturbed_elsewhere(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", mixed(4, 40, "idle", fencing=True).replace("resource-stickiness", "other"))
     asked = {"steps": [{"kind": "node", "name": "node1", "becomes": "lost"}]}
     found = browser.post("/api/v1/what-if", json=asked, headers={"sec-fetch-site": "same-origin"}).json()
-    assert re.fullmatch(
-        r"Yes, but \d+ services on nodes that are not concerned would be interrupted", found["sentence"]
-    )
+    assert re.fullmatch(r"Yes, but \d+ services on unaffected nodes would be interrupted", found["sentence"])
     assert found["level"] == "risk"

@@ -22,7 +22,7 @@ def test_pages_api_and_metrics_follow_the_background_check(tmp_path: Path, monke
     monkeypatch.setattr("console.cluster_feed.TICK_S", 0.05)
 
     async def play(here: House, person: Person) -> None:
-        await says_soon(person, "All is well")
+        await says_soon(person, "Cluster is healthy")
         here.controller.checked = [replace(DUPLICATE, checked_at=AT)]
         page = await says_soon(person, "address is in use")
         assert "Warning: Connections break. Remove the address. Run this command on n2." in page
@@ -33,7 +33,7 @@ def test_pages_api_and_metrics_follow_the_background_check(tmp_path: Path, monke
         assert '{check="surroundings",result="fail"} 1' in (await person.browser.get("/metrics")).text
 
         here.controller.checked = [not_run("the process failed")]
-        assert "All is well" not in await says_soon(person, "some checks were not run")
+        assert "Cluster is healthy" not in await says_soon(person, "some checks were not run")
         assert '{check="surroundings",result="not-run"} 1' in (await person.browser.get("/metrics")).text
 
     at_night(tmp_path, HEALTHY, play)

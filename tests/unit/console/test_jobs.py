@@ -25,8 +25,8 @@ def test_they_outlive_the_process_with_what_takes_them_back() -> None:
     later = Jobs(memory)
     assert later.job("a", "alice") == done
     assert later.change("a", "alice") == Change(b"before", b"after")
-    assert (later.job("b", "alice").state, "started anew" in later.job("b", "alice").told[-1]) == (FAILED, True)
-    with pytest.raises(Failure, match="there is no order 'a'"):
+    assert (later.job("b", "alice").state, "console restarted" in later.job("b", "alice").told[-1]) == (FAILED, True)
+    with pytest.raises(Failure, match="there is no job 'a'"):
         later.job("a", "bob")
     os.pwrite(memory, b"\xc1", 0)
     assert "a" not in Jobs(memory)

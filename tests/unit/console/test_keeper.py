@@ -92,7 +92,7 @@ def test_the_certificate_is_kept_while_it_names_the_node_and_an_address_that_lef
     assert named(of("n1", "10.0.0.2")) == {"n1", "10.0.0.1", "10.0.0.2", "10.0.0.100"}
     (tmp_path / "own.pem").write_text("somebody's own")
     (tmp_path / "own.pem").chmod(0o644)
-    with pytest.raises(UnusableFile, match="must belong to root alone"):
+    with pytest.raises(UnusableFile, match="must be accessible only to root"):
         of("n1")
 
 

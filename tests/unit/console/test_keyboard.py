@@ -31,9 +31,9 @@ def test_a_node_is_said_to_be_off_by_keyboard_alone(tmp_path: Path) -> None:
             def sit() -> None:
                 with chromium.window(tmp_path / "home") as window:
                     window.open(f"{host}/enter/{word}")
-                    window.wait_for("n2 does not answer")
+                    window.wait_for("n2 is not responding")
                     window.open(f"{host}/fencing")
-                    window.wait_for("Is n2 certainly off?")
+                    window.wait_for("Manual fencing confirmation")
                     before = window.tell("document.querySelector('[name=expect]').value")
                     window.go_to("confirm")
                     window.type("n")
@@ -43,7 +43,7 @@ def test_a_node_is_said_to_be_off_by_keyboard_alone(tmp_path: Path) -> None:
                     assert window.tell("document.querySelector('[name=expect]').value") != before
                     window.type("2")
                     window.press("Enter")
-                    window.wait_for("Done: n2 is off")
+                    window.wait_for("Done: Confirm that n2 is powered off")
                     assert window.complaints == []
 
             await asyncio.to_thread(sit)

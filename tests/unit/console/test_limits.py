@@ -107,7 +107,7 @@ def test_who_asks_too_much_is_told_when_to_ask_again(tmp_path: Path) -> None:
             await browser.post("/login", data=SIGN_IN, headers=FROM_HERE)
             answers = [await browser.get("/api/v1/none") for _ in range(20)]
             refused = next(answer for answer in answers if answer.status_code == 429)
-            assert (refused.headers["retry-after"], "within a second" in refused.json()["title"]) == ("1", True)
+            assert (refused.headers["retry-after"], "requests per second" in refused.json()["title"]) == ("1", True)
 
     asyncio.run(play())
 
@@ -179,7 +179,7 @@ def test_strangers_who_say_nothing_leave_room_for_others(tmp_path: Path, monkeyp
             address = f"https://localhost:{port}"
             async with httpx2.AsyncClient(verify=context, base_url=address, follow_redirects=True) as browser:
                 word = here.people.new_word(int(time.time()))
-                assert "All is well" in (await browser.get(f"/enter/{word}")).text
+                assert "Cluster is healthy" in (await browser.get(f"/enter/{word}")).text
                 # Over this connection somebody is known now, and it counts no more.
                 more = [await asyncio.open_connection("localhost", port, ssl=context) for _ in range(2)]
                 assert (await browser.get("/api/v1/health")).status_code == 200

@@ -43,10 +43,10 @@ def test_root_enters_by_a_word_that_counts_once_and_not_for_long(tmp_path: Path)
             assert "Log in" in (await browser.get("/")).text
             now = int(time.time())
             word, old = here.people.new_word(now), here.people.new_word(now - WORD_S)
-            assert "All is well" in (await browser.get(f"/enter/{word}")).text
+            assert "Cluster is healthy" in (await browser.get(f"/enter/{word}")).text
             for used in (word, old):
                 answer = await other.get(f"/enter/{used}")
-                assert (answer.status_code, "used already, or is too old" in answer.text) == (403, True)
+                assert (answer.status_code, "has expired or was already used" in answer.text) == (403, True)
             assert here.controller.users == ["root"]
 
     asyncio.run(play())
@@ -75,7 +75,7 @@ def test_who_comes_after_another_has_left_sees_a_cluster_that_answers(tmp_path: 
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser, here.browser() as other:
             for _ in range(5):
-                assert "does not answer" not in (await logged_in(browser)).text
+                assert "is not responding" not in (await logged_in(browser)).text
                 await browser.post("/logout", headers=FROM_HERE)
                 here.connections.look(here.people.may_stay)  # as the privileged process does again and again
                 follower = vars(here.subjects)["_sights"]["alice"][0].follower
@@ -85,7 +85,7 @@ def test_who_comes_after_another_has_left_sees_a_cluster_that_answers(tmp_path: 
             await browser.post("/logout", headers=FROM_HERE)
             here.connections.look(here.people.may_stay)
             for _ in range(20):
-                assert "does not answer" not in (await other.get("/")).text
+                assert "is not responding" not in (await other.get("/")).text
 
     asyncio.run(play())
 
@@ -102,9 +102,9 @@ def test_a_controller_that_hangs_holds_up_no_page(tmp_path: Path, monkeypatch: p
             (tmp_path / "crmd.socket").unlink()
             silent = await asyncio.start_unix_server(lambda *_: asyncio.sleep(3600), tmp_path / "crmd.socket")
             here.controller.hang_up()
-            await page_that_says("does not answer", browser)
+            await page_that_says("is not responding", browser)
             for _ in range(20):
-                assert "does not answer" in (await browser.get("/")).text
+                assert "is not responding" in (await browser.get("/")).text
                 await asyncio.sleep(0.01)
             silent.close()
 
@@ -165,11 +165,11 @@ def test_the_page_follows_the_cluster_and_says_when_that_is_gone(tmp_path: Path)
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
             here.controller.change(SICK)
-            assert "does not answer" not in await page_that_says("web runs nowhere", browser)
+            assert "is not responding" not in await page_that_says("web is not running", browser)
             here.controller.stop()  # else it is there again before anybody looks
             here.controller.hang_up()
-            page = await page_that_says("does not answer", browser)
-            assert "web runs nowhere" in page
+            page = await page_that_says("is not responding", browser)
+            assert "web is not running" in page
             assert '<a href="https://n2:7630/">n2</a>' in page
 
     asyncio.run(play())
@@ -195,7 +195,7 @@ def test_a_fencing_that_fails_is_told_though_the_document_stays(
             while "no power today" not in (await browser.get("/fencing")).text:
                 pass
             lost = (await browser.get("/api/v1/health")).json()["findings"][0]
-            assert lost["text"] == "Node n2 does not answer, and may still run"
+            assert lost["text"] == "Node n2 is not responding and may still be running"
             assert lost["cause"] == "Fencing of n2 has failed (power: no power today)"
 
     asyncio.run(play())
@@ -214,13 +214,13 @@ def test_events_tell_of_changes_and_of_a_login_that_has_ended(tmp_path: Path, mo
                 pass
             assert told.startswith(b"event: reset")
             name, kind, data = (await anext(stream)).decode().split("\n")[:3]
-            assert (kind, json.loads(data[6:])["sentence"]) == ("event: state", "All is well")
+            assert (kind, json.loads(data[6:])["sentence"]) == ("event: state", "Cluster is healthy")
             assert (await anext(stream)).startswith(b"event: tick")
             again = events_of(visitor.sight, name[4:], visitor.still_holds)
             assert (await anext(again)).startswith(b"event: tick")
             here.controller.change(SICK)
             told = b""
-            while b"web runs nowhere" not in told:
+            while b"web is not running" not in told:
                 told = await anext(stream)
             (tmp_path / "users").write_text("")
             while not told.startswith(b"event: bye"):
@@ -241,7 +241,7 @@ def test_a_name_in_the_request_opens_nothing(tmp_path: Path, host: str) -> None:
             await logged_in(browser)
             cookies = "; ".join(f"{name}={value}" for name, value in browser.cookies.items())
             page = await browser.get("/nodes", headers={"host": host, "cookie": cookies})
-            assert (page.status_code, "2 of 2 are there" in page.text) == (200, True)
+            assert (page.status_code, "2 of 2 online" in page.text) == (200, True)
 
     asyncio.run(play())
 
@@ -254,7 +254,7 @@ def test_without_a_cluster_the_console_says_so_and_shows_it_once_it_is_there(tmp
             assert (page.status_code, "heartbeat start" in page.text) == (503, True)
             assert 'http-equiv="refresh"' in page.text
             await here.controller.start(tmp_path)
-            await page_that_says("All is well", browser)
+            await page_that_says("Cluster is healthy", browser)
 
     asyncio.run(play())
 
@@ -281,7 +281,7 @@ def test_orders_are_given_by_who_is_logged_in_and_followed_to_their_end(tmp_path
             assert here.controller.writers == ["alice"] * 3
             here.controller.stop()
             here.controller.hang_up()
-            await page_that_says("Nothing can be changed here: the cluster on n1 does not answer", browser)
+            await page_that_says("Changes are not possible: the cluster on n1 is not responding", browser)
 
     asyncio.run(play())
 
@@ -291,7 +291,7 @@ def test_a_part_without_quorum_says_whom_it_does_not_know_of(tmp_path: Path) -> 
         alone = cluster(node(1, ("web", operation("web", "start"))), quorum="0")
         async with house(tmp_path, alone, ALICE) as here, here.browser() as browser:
             page = " ".join((await logged_in(browser)).text.split())
-            assert "This part of the cluster (n1) has no quorum. What n2 does is not known here." in page
+            assert "This partition (n1) has no quorum. The state of n2 is unknown." in page
 
     asyncio.run(play())
 
@@ -305,10 +305,10 @@ def test_fifty_viewers_cost_what_one_costs(tmp_path: Path) -> None:
             vars(sight)["_engine"] = SimpleNamespace(run=lambda work: made.append(work) or engine.run(work))
             streams = [events_of(sight, "", _always) for _ in range(50)]
             for told in await asyncio.gather(*(anext(stream) for stream in streams)):
-                assert b"All is well" in told
+                assert b"Cluster is healthy" in told
             here.controller.change(SICK)
             for stream in streams:
-                while b"web runs nowhere" not in await anext(stream):
+                while b"web is not running" not in await anext(stream):
                     pass
                 await stream.aclose()
             assert here.controller.subscribed == 1
@@ -330,8 +330,8 @@ def test_a_cluster_for_which_there_is_no_memory_is_told_of_without_being_read(
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             page = await logged_in(browser)
             assert page.status_code == 503
-            assert "too little memory on n1" in page.text
-            assert "There are n1, n2, with quorum; DC: n1." in page.text
+            assert "memory limit on n1 is too low" in page.text
+            assert "Online: n1, n2, with quorum; DC: n1." in page.text
 
     asyncio.run(play())
 
@@ -344,8 +344,12 @@ def test_who_asks_for_a_large_cluster_is_told_at_once_that_it_is_being_read(
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             page = await logged_in(browser)
-            assert (page.status_code, "it is being read" in page.text, "n1, n2" in page.text) == (503, True, True)
+            assert (page.status_code, "oading the CIB of this large cluster" in page.text, "n1, n2" in page.text) == (
+                503,
+                True,
+                True,
+            )
             assert 'http-equiv="refresh"' in page.text
-            await page_that_says("All is well", browser)
+            await page_that_says("Cluster is healthy", browser)
 
     asyncio.run(play())

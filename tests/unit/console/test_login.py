@@ -115,7 +115,7 @@ def test_who_looks_only_has_no_buttons_gives_no_orders_and_switches_back(tmp_pat
             assert (page.url.path, ORDERS in page.text) == ("/resources/web", False)
             for address, body in (("previews", order), ("actions", {"expect": shown["expect"]})):
                 answer = await browser.post(f"/api/v1/{address}", json=body, headers=FROM_HERE)
-                assert (answer.status_code, "looking only" in answer.json()["title"]) == (403, True)
+                assert (answer.status_code, "read-only" in answer.json()["title"]) == (403, True)
             assert here.controller.writers == []
             page = await browser.post("/look", data={"orders": "yes", "to": "/resources/web"}, headers=FROM_HERE)
             assert ORDERS in page.text
@@ -185,7 +185,7 @@ def test_a_session_that_looks_only_gets_a_connection_that_changes_nothing(tmp_pa
                 lambda: client.cleanup("web"),
                 client.clean_fence_history,
             ):
-                with pytest.raises(ClientError, match="for looking only"):
+                with pytest.raises(ClientError, match="is read-only"):
                     change()
             assert client.fence_history() == ()
 

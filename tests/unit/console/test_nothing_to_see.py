@@ -19,6 +19,6 @@ def test_he_is_told_so_and_not_that_the_cluster_is_away(tmp_path: Path) -> None:
         async with house(tmp_path, GUARDED, ALICE) as here, here.browser() as browser:
             page = await logged_in(browser)
             assert (page.url.path, page.status_code) == ("/", 403), page.text
-            assert "not let user alice read anything" in page.text
+            assert "not allow user alice to read any part" in page.text
 
     asyncio.run(play())

@@ -26,7 +26,7 @@ def test_a_service_is_stopped_started_and_restarted(tmp_path: Path) -> None:
             await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
             for order in ("stop", "start", "restart"):
                 assert "Done: " in await done(browser, f"action=resource.{order}&name=web_site")
-            assert "Take it back" in await done(browser, "action=node.standby&name=n1")
+            assert "Undo" in await done(browser, "action=node.standby&name=n1")
 
     node.start()
     try:
@@ -48,10 +48,10 @@ def test_the_first_page_of_a_large_cluster_follows_its_controller(tmp_path: Path
         async with house(tmp_path, "", door=node.directories.run / "crmd.socket") as here, here.browser() as browser:
             await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
             person = Person(browser)
-            told = await says_soon(person, "The configuration was not looked at")
+            told = await says_soon(person, "The configuration was not checked")
             assert "200 stopped" in told
             await asyncio.to_thread(shell, node, "-w", "resource", "stop", "web_site")
-            assert "was not looked at" in await says_soon(person, "<b>201</b>")
+            assert "was not checked" in await says_soon(person, "<b>201</b>")
             await says_soon(person, "idle199", "/resources?text=idle199")
 
     node.start()

@@ -32,7 +32,7 @@ def ends_with(monkeypatch: pytest.MonkeyPatch, status: str, *fencings: FenceReco
 
 
 @pytest.mark.parametrize(
-    ("order", "title"), [("resource.stop&name=job", "Stop job"), ("node.standby&name=n2", "Standby of n2")]
+    ("order", "title"), [("resource.stop&name=job", "Stop job"), ("node.standby&name=n2", "Put n2 in standby")]
 )
 def test_a_stop_that_cost_a_node_is_not_done(tmp_path: Path, monkeypatch, order: str, title: str) -> None:
     why, then = "stop of job failed there: target is busy", int(time.time()) + 600
@@ -44,7 +44,9 @@ def test_a_stop_that_cost_a_node_is_not_done(tmp_path: Path, monkeypatch, order:
 
     async def play(here: House, person: Person) -> None:
         await person.opens(f"/act?action={order}")
-        assert (await person.agrees(title)).startswith(f"It did not go as foretold: {title} n2 was fenced: {why}")
+        assert (await person.agrees(title)).startswith(
+            f"Finished with unexpected results: {title} n2 was fenced: {why}"
+        )
         assert 'class="sentence wrong" aria-live' in person.page
 
     at_night(tmp_path, WELL, play)
@@ -59,11 +61,13 @@ def test_what_was_to_start_and_can_run_nowhere_is_not_done(tmp_path: Path, monke
 
     async def play(here: House, person: Person) -> None:
         assert "start job on n" in await person.opens("/act?action=cluster.ready")
-        told = await person.agrees("End the maintenance of the cluster")
-        assert told.startswith("It did not go as foretold: End the maintenance of the cluster job is down"), told
+        told = await person.agrees("Take the cluster out of maintenance mode")
+        assert told.startswith(
+            "Finished with unexpected results: Take the cluster out of maintenance mode job is down"
+        ), told
         told = await person.opens("/resources/job")
-        assert "the probe on n1, n2 said that it can't work there: no such unit" in told
-        assert told.count("Check where job runs") == 1
+        assert "the probe on n1, n2 reported that it cannot run there: no such unit" in told
+        assert told.count("Refresh job") == 1
 
     at_night(tmp_path, stopped, play)
 
@@ -93,10 +97,10 @@ def test_a_node_that_is_off_is_switched_on_after_it_was_said_why_it_is(tmp_path:
     fenced = FenceRecord("n2", "off", FencingState.SUCCESS, "n1", "n1", "power", "crmd", now, why="stop of job failed")
 
     async def play(here: House, person: Person) -> None:
-        assert "Switch it on" not in await person.opens("/nodes/n1")
-        assert "Switch it on" in await person.opens("/nodes/n2")
+        assert "Power on" not in await person.opens("/nodes/n1")
+        assert "Power on" in await person.opens("/nodes/n2")
         assert "ago: stop of job failed" in await person.opens("/act?action=node.switch-on&name=n2")
-        assert (await person.agrees("Switch n2 on")).startswith("Done")
+        assert (await person.agrees("Power on n2")).startswith("Done")
         assert [(each.target, each.action) for each in here.controller.orders] == [("n2", "on")]
 
     at_night(tmp_path, cluster(node(1, POWER) + OFF), play, fenced)

@@ -25,30 +25,30 @@ def words(page: str) -> str:
 def test_the_first_sentence_says_that_a_file_cannot_be_checked_completely(tmp_path: Path) -> None:
     page = Browser(tmp_path / "cib.xml", HEALTHY).get("/").text
     assert words(page).startswith("No problem was found, but some checks were not run")
-    assert "2 of 2 nodes are there, with quorum" in words(page)
+    assert "2 of 2 nodes online, with quorum" in words(page)
 
 
 def test_a_sick_cluster_is_told_with_cause_and_command(tmp_path: Path) -> None:
     page = words(Browser(tmp_path / "cib.xml", SICK).get("/").text)
     assert page.startswith(
-        "web runs nowhere, and job waits for it Wrong: web runs nowhere, and job waits for it "
+        "web is not running, and job waits for it Critical: web is not running, and job waits for it "
         "Its start failed on n1, n2: can't mount /dev/vg/web"
     )
-    assert "Fix the cause, then clear the failure. Try web again In a shell crm resource cleanup web" in page
+    assert "Fix the cause, then clear the failure. Clean up web Command line crm resource cleanup web" in page
 
 
 def test_each_of_several_ways_out_is_named(tmp_path: Path) -> None:
     failed = operation("web", "start", 1, "no such device") + operation("web", "stop")
     off = '<node_state id="2" uname="n2" in_ccm="false" crmd="offline" join="down" expected="down"/>'
     page = words(Browser(tmp_path / "cib.xml", cluster(node(1, ("web", failed), failed="web") + off)).get("/").text)
-    assert "Fix the cause, then clear the failure. Try web again on n1 In a shell crm resource cleanup web n1" in page
-    assert "Run this command on n2. In a shell crm cluster start n2" in page
+    assert "Fix the cause, then clear the failure. Clean up web on n1 Command line crm resource cleanup web n1" in page
+    assert "Run this command on n2. Command line crm cluster start n2" in page
 
 
 def test_want_of_quorum_is_seen_at_once(tmp_path: Path) -> None:
     page = words(Browser(tmp_path / "cib.xml", cluster(node(1), quorum="0")).get("/").text)
-    assert "Wrong: There is no quorum (no-quorum-policy stop), so power, web and job can't run" in page
-    assert "1 of 2 nodes are there, without quorum" in page
+    assert "Critical: There is no quorum (no-quorum-policy stop), so power, web and job cannot run" in page
+    assert "1 of 2 nodes online, without quorum" in page
 
 
 @pytest.mark.parametrize("document", [WELL, SICK, HOSTILE], ids=["well", "sick", "hostile"])
@@ -97,14 +97,14 @@ def test_the_list_is_chosen_from_by_its_address(tmp_path: Path) -> None:
 
 def test_a_node_says_what_switches_it_off(tmp_path: Path) -> None:
     page = words(Browser(tmp_path / "cib.xml", WELL).get("/nodes/n2").text)
-    assert "What runs here Resources on n2 Resource State Where Fail count job" in page
-    assert "it is switched off by power" in page
+    assert "Running resources Resources on n2 Resource State Location Fail count job" in page
+    assert "can be fenced by power" in page
 
 
 def test_a_file_that_was_written_is_read_again(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     (tmp_path / "cib.xml").write_text(SICK)
-    assert "web runs nowhere" in browser.get("/").text
+    assert "web is not running" in browser.get("/").text
     (tmp_path / "cib.xml").write_text("<cib>")
     broken = browser.get("/")
     assert (broken.status_code, "cib.xml" in broken.text) == (503, True)

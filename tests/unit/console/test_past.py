@@ -82,7 +82,7 @@ def test_all_nodes_tell_one_story_whichever_is_asked(cluster: tuple[Node, Node])
     alpha, beta = cluster
     assert told(alpha) == told(beta) == TOLD
     page = words(alpha.get(f"/history?{FRAME}").text)
-    assert "10:01:00 Moved db from alpha to beta 1 min 35 s, complete Why then? Log" in page
+    assert "10:01:00 Moved db from alpha to beta 1 min 35 s, complete Transition details Log" in page
     assert "10:01:04 Changed nvpair x bob, in the console" in page
     assert "is missing" not in page
     assert all("here=1" in path for path in alpha.asked), "who is asked asks nobody else"
@@ -92,7 +92,7 @@ def test_who_does_not_answer_is_named_and_not_waited_for_again(cluster: tuple[No
     alpha, _ = cluster
     alpha.others.clear()
     page = words(alpha.get(f"/history?{FRAME}").text)
-    assert "The part of beta is missing: it does not answer within 3 s" in page
+    assert "History from beta is missing: it does not answer within 3 s" in page
     assert "Moved db from alpha to beta" in page
     missing = alpha.get(f"/api/v1/transitions?{FRAME}").json()["missing"]
     assert [each["node"] for each in missing] == ["beta"]
@@ -113,10 +113,10 @@ def test_one_click_leads_to_the_reasons_and_to_the_log(cluster: tuple[Node, Node
     for node in cluster:
         page = words(node.get("/history/transitions/alpha:pe-input-0").text)
         assert page.startswith("Moved db from alpha to beta")
-        assert "What had happened before 10:00:30 beta was lost What was to be done" in page
+        assert "Preceding events 10:00:30 beta was lost Planned actions" in page
         assert "Start db on beta Why?" in page
         why = words(node.get("/history/transitions/alpha:0/db").text)
-        assert "db is started on beta because it has its highest score there (100, alpha: 0)" in why
+        assert "db will start on beta because it has its highest score there (100, alpha: 0)" in why
         form = node.get("/history/transitions/alpha:0/why?resource=db&node=alpha")
         assert form.url.path.endswith("/db")
         assert "Why not on alpha" in words(form.text)
@@ -159,7 +159,7 @@ def test_who_may_not_read_logs_sees_what_the_status_knows(cluster: tuple[Node, N
     alpha.refuses = "logs are for those who may read the whole configuration"
     page = words(alpha.get(f"/history?{FRAME}").text)
     assert "Logs are for those who may read the whole configuration" in page
-    assert "What the status still knows" in page
+    assert "Operations recorded in the CIB" in page
     assert "no disk" not in page
     assert beta.asked == []
     for path in ("history", "log", "transitions", "transitions/alpha:0", "versions", "versions/0.1/changes"):
@@ -200,12 +200,12 @@ def test_a_report_tells_its_story_and_names_who_is_not_in_it(tmp_path: Path) -> 
         assert "db-on-beta" in page
         assert "+location db-on-beta db 200: beta" in browser.get("/api/v1/versions/0.6/changes").json()["lines"]
         assert browser.get("/api/v1/versions/0.6/changes").json()["orders"] == []
-        assert "Nothing can be changed from here" in words(browser.get("/history/versions/0.6").text)
+        assert "Changes are not possible" in words(browser.get("/history/versions/0.6").text)
     (report / "beta" / "ha-log.txt").unlink()
     (report / "beta" / "pengine").rmdir()
     with opened(report, "the report") as origin:
         browser = let_in(origin)
-        assert "The part of beta is missing: not in" in words(browser.get("/history").text)
+        assert "History from beta is missing: not in" in words(browser.get("/history").text)
 
 
 def test_a_time_is_taken_away_as_a_report_without_secrets(cluster: tuple[Node, Node], tmp_path: Path) -> None:

@@ -45,11 +45,11 @@ def test_what_an_access_list_hides_is_in_no_page_of_the_past(tmp_path: Path, mon
             )
             page = words((await browser.get("/history")).text)
             assert "Only for some" in page
-            assert "The part of n2 is missing" in page
+            assert "History from n2 is missing" in page
             assert "version 0.6" in words((await browser.get("/history/versions")).text)
             here.controller.change(limited(HIDES))
             page = words((await browser.get("/history")).text)
-            assert "may read the whole configuration" in page
+            assert "require read access to the whole CIB" in page
             for path in ("history", "history/log", "history/versions", "history/versions/0.6", "api/v1/report"):
                 answer = await browser.get(f"/{path}")
                 assert "nly for some" not in answer.text
@@ -79,6 +79,6 @@ def test_orders_that_came_to_nothing_are_told_from_the_journal(tmp_path: Path, m
     told = alpha.get(f"/api/v1/history?{FRAME}").json()["happenings"]
     assert [(one["text"], one["user"]) for one in told] == [
         ("A login as eve from 192.0.2.66 was refused", ""),
-        ("Stop web, ordered by bob: not done: no quorum", "bob"),
+        ("'Stop web', requested by bob, failed: no quorum", "bob"),
     ]
-    assert "bob orders: Stop web" in alpha.get(f"/history/log?{FRAME}").text
+    assert "bob requested: Stop web" in alpha.get(f"/history/log?{FRAME}").text

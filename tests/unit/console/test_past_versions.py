@@ -96,9 +96,9 @@ def test_the_first_page_says_who_ordered_a_standby_or_a_maintenance_and_when(tmp
 
 
 def test_a_change_is_taken_back_under_a_later_one(alpha: Node) -> None:
-    told = order(alpha, "/history/versions/0.2", "Take back this change")
-    assert told.startswith("Take back: db-on-beta (version 0.2)? Nothing that runs is interrupted.")
-    assert "Done: Take back: db-on-beta (version 0.2)" in told
+    told = order(alpha, "/history/versions/0.2", "Undo this change")
+    assert told.startswith("Undo: db-on-beta (version 0.2)? No running resources will be interrupted.")
+    assert "Done: Undo: db-on-beta (version 0.2)" in told
     now = alpha.cib.read_text()
     assert 'score="100"' in now
     assert 'name="stonith-timeout" value="90s"' in now
@@ -109,27 +109,27 @@ def test_what_was_changed_again_is_named_with_who_did_it(alpha: Node) -> None:
     before = alpha.cib.read_text()
     page = alpha.get("/history/versions/0.2").text
     assert (
-        "This can't be taken back by itself db-on-beta was changed again since: Changed db-on-beta carol, with crm"
+        "This change cannot be undone on its own db-on-beta was changed again later: Changed db-on-beta carol, with crm"
         in words(page)
     )
-    assert "Take back this change" not in page
+    assert "Undo this change" not in page
     found = alpha.get("/api/v1/versions/0.2/changes").json()
     assert [(one["object"], one["by"][0]["version"]) for one in found["in_the_way"]] == [("db-on-beta", "0.4")]
     refused = alpha.get("/act?action=version.take-back&name=0.2")
     assert refused.status_code == 422
     assert "was changed again since" in refused.text
     assert alpha.cib.read_text() == before
-    assert "Done" in order(alpha, "/history/versions/0.4", "Take back this change")
-    assert "Done" in order(alpha, "/history/versions/0.2", "Take back this change")
+    assert "Done" in order(alpha, "/history/versions/0.4", "Undo this change")
+    assert "Done" in order(alpha, "/history/versions/0.2", "Undo this change")
     assert 'score="100"' in alpha.cib.read_text()
 
 
 def test_going_back_takes_all_later_changes_with_it_and_says_which(alpha: Node) -> None:
-    assert "Going back to it takes back 2 later changes" in words(alpha.get("/history/versions/0.1").text)
-    told = order(alpha, "/history/versions/0.1", "Go back to this version")
-    assert "Taken back with it: option stonith-timeout by bob (0.3)" in told
-    assert "Taken back with it: db-on-beta by alice (0.2)" in told
-    assert "Done: Go back to version 0.1" in told
+    assert "Rolling back undoes 2 later changes" in words(alpha.get("/history/versions/0.1").text)
+    told = order(alpha, "/history/versions/0.1", "Roll back to this version")
+    assert "Also undone: option stonith-timeout by bob (0.3)" in told
+    assert "Also undone: db-on-beta by alice (0.2)" in told
+    assert "Done: Roll back to version 0.1" in told
     now = alpha.cib.read_text()
     assert 'score="100"' in now
     assert "stonith-timeout" not in now
@@ -139,12 +139,12 @@ def test_going_back_takes_all_later_changes_with_it_and_says_which(alpha: Node) 
 
 def test_a_version_is_compared_with_now_and_with_another(alpha: Node) -> None:
     page = words(alpha.get("/history/versions/0.1?with=now").text)
-    assert "What differs from version 0.1 to now" in page
+    assert "Changes from version 0.1 to now" in page
     assert "+ stonith-timeout=90s" in page
     assert "+location db-on-beta db 200: beta" in page
     lines = alpha.get("/api/v1/versions/0.1/changes?with=0.2").json()["lines"]
     assert lines == ["-location db-on-beta db 100: beta", "+location db-on-beta db 200: beta"]
-    assert "Nothing: the configuration is the same." in words(alpha.get("/history/versions/0.3?with=now").text)
+    assert "The configurations are identical." in words(alpha.get("/history/versions/0.3?with=now").text)
     assert alpha.get("/history/versions/0.1?with=0.9").status_code == 404
 
 
@@ -152,7 +152,7 @@ def test_an_order_needs_that_its_version_was_looked_at(alpha: Node) -> None:
     for action in ("take-back", "go-back"):
         refused = alpha.get(f"/act?action=version.{action}&name=0.2")
         assert refused.status_code == 404
-        assert "Version '0.2' has to be looked at first" in words(refused.text)
+        assert "Review version '0.2' first" in words(refused.text)
     asked = alpha.get("/api/v1/versions/0.2/changes").json()["orders"][0]
     shown = alpha.post("/api/v1/previews", json=asked, headers=HERE).json()
     assert shown["preview"]["changes"] == ["-location db-on-beta db 200: beta", "+location db-on-beta db 100: beta"]
@@ -172,7 +172,7 @@ def test_changes_that_are_not_kept_one_by_one_are_shown_together(alpha: Node) ->
     (alpha.directory / "cib" / "cib-2.raw").unlink()
     assert alpha.get("/api/v1/versions/0.2/changes").json()["version"]["version"] == "0.3"
     page = words(alpha.get("/history/versions/0.2").text)
-    assert "Between 0.1 and 0.3 there were others that are not kept one by one" in page
+    assert "The versions between 0.1 and 0.3 were not archived" in page
 
 
 def test_a_password_is_masked_and_that_it_was_changed_is_seen(tmp_path: Path) -> None:
@@ -184,7 +184,7 @@ def test_a_password_is_masked_and_that_it_was_changed_is_seen(tmp_path: Path) ->
         assert "******" in answer
         assert SECRET not in answer
         assert "another secret" not in answer
-    assert "Done" in order(alpha, "/history/versions/0.2", "Take back this change")
+    assert "Done" in order(alpha, "/history/versions/0.2", "Undo this change")
     assert f'value="{SECRET}"' in alpha.cib.read_text()
 
 
@@ -195,12 +195,12 @@ def test_a_change_that_only_another_node_has_kept_is_taken_back_too(tmp_path: Pa
     document = beta.committed(20, with_power(document, address="192.0.2.2"))
     document = beta.committed(30, with_power(document, "another secret", "192.0.2.2"))
     alpha.cib.write_text(document)
-    assert "kept by beta" in words(alpha.get("/history/versions").text)
+    assert "archived on beta" in words(alpha.get("/history/versions").text)
     page = words(alpha.get("/history/versions/0.3").text)
-    assert "A password of power was changed with it, which only beta knows" in page
-    assert "Take back this change" not in page
+    assert "changed a password of power, which is only available on beta" in page
+    assert "Undo this change" not in page
     assert alpha.get("/act?action=version.take-back&name=0.3").status_code == 403
-    assert "Done" in order(alpha, "/history/versions/0.2", "Take back this change")
+    assert "Done" in order(alpha, "/history/versions/0.2", "Undo this change")
     now = alpha.cib.read_text()
     assert 'value="192.0.2.1"' in now
     assert 'value="another secret"' in now, "what is in force stays"
@@ -209,7 +209,7 @@ def test_a_change_that_only_another_node_has_kept_is_taken_back_too(tmp_path: Pa
 
 def test_the_time_line_names_a_change_by_its_version(alpha: Node) -> None:
     page = alpha.get("/history?since=2026-03-01&until=2026-03-02").text
-    assert "10:00:30 Option stonith-timeout bob, with cibadmin What changed Log" in words(page)
+    assert "10:00:30 Option stonith-timeout bob, with cibadmin Show diff Log" in words(page)
     assert 'href="/history/versions/0.3"' in page
 
 
@@ -219,8 +219,8 @@ def test_a_large_configuration_is_compared_a_part_at_a_time(alpha: Node, monkeyp
         re.findall(r'href="/history/versions/0\.\d"><bdi>([^<]*)<', alpha.get("/history/versions").text) for _ in "12"
     ]
     assert titles == [
-        ["Option stonith-timeout", "Version 0.2", "The oldest version that is kept"],
-        ["Option stonith-timeout", "Changed db-on-beta", "The oldest version that is kept"],
+        ["Option stonith-timeout", "Version 0.2", "Oldest archived version"],
+        ["Option stonith-timeout", "Changed db-on-beta", "Oldest archived version"],
     ]
 
 
@@ -233,12 +233,12 @@ def test_what_somebody_changed_is_taken_back_by_three_presses_on_a_phone(alpha: 
 
     with serving(alpha) as address, chromium.window(tmp_path / "home") as window:
         window.open(f"{address}/history/versions")
-        window.wait_for("The oldest version that is kept")  # what is pressed stands before it
+        window.wait_for("Oldest archived version")  # what is pressed stands before it
         press(window, 'a[href="/history/versions/0.2"]')
-        window.wait_for("What it leads to is shown before anything is done.")
+        window.wait_for("You will see a preview before anything changes.")
         press(window, 'a[href*="version.take-back"]')
         window.wait_for("Cancel")
         press(window, "main button.do")
-        window.wait_for("Done: Take back")
+        window.wait_for("Done: Undo")
         assert [each for each in window.complaints if "api/v1/events" not in each] == []
     assert 'score="100"' in alpha.cib.read_text()

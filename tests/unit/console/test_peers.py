@@ -66,7 +66,7 @@ def test_it_answers_who_is_logged_in_here(tmp_path: Path) -> None:
         async with asker(tmp_path) as visitor:
             assert visitor.ask is not None
             assert json.loads(await visitor.ask("localhost", "/api/v1/health"))["findings"] != []
-            with pytest.raises(Failure, match="localhost answers: There is no resource 'none'") as refused:
+            with pytest.raises(Failure, match="localhost returned an error: There is no resource 'none'") as refused:
                 await visitor.ask("localhost", "/api/v1/resources/none")
             assert refused.value.rc == exit_codes.NO_SUCH
 
@@ -83,7 +83,7 @@ def test_nobody_is_asked_but_nodes_of_this_cluster(tmp_path: Path) -> None:
                 with pytest.raises(Failure, match="there is no node"):
                     await visitor.ask(name, "/api/v1/health")
             for path in ("/a\r\nx: y", "/a b"):
-                with pytest.raises(Failure, match="can't be"):
+                with pytest.raises(Failure, match="cannot query"):
                     await visitor.ask("localhost", path)
 
     asyncio.run(play())
@@ -98,7 +98,7 @@ def test_a_login_is_not_shown_to_who_is_not_known(tmp_path: Path, is_stranger: b
     async def play() -> None:
         async with asker(tmp_path) as visitor:
             assert visitor.ask is not None
-            with pytest.raises(Failure, match="not known to this cluster"):
+            with pytest.raises(Failure, match="certificate is not trusted"):
                 await visitor.ask("localhost", "/api/v1/health")
 
     asyncio.run(play())
@@ -111,10 +111,10 @@ def test_who_is_silent_or_says_too_much_is_named(tmp_path: Path, monkeypatch: py
         async with asker(tmp_path) as visitor:
             assert visitor.ask is not None
             monkeypatch.setattr("console.web.other_consoles.ANSWER_BYTES_MAX", 10)
-            with pytest.raises(Failure, match="localhost can't be asked: its answer is longer"):
+            with pytest.raises(Failure, match="localhost: the response exceeds"):
                 await visitor.ask("localhost", "/api/v1/health")
             monkeypatch.setattr("console.web.other_consoles.ANSWER_S", 0)
-            with pytest.raises(Failure, match="localhost can't be asked: it does not answer within"):
+            with pytest.raises(Failure, match="localhost: no response within"):
                 await visitor.ask("localhost", "/api/v1/health")
 
     asyncio.run(play())
@@ -130,7 +130,7 @@ def test_a_node_without_a_console_is_told_as_that(tmp_path: Path) -> None:
             token = here.people.log_in("alice", int(time.time()))
             visitor = await here.subjects.visitor(LoggedIn(0, "alice"), token, "127.0.0.1")
             assert visitor.ask is not None
-            with pytest.raises(Failure, match="the console of localhost can't be asked: no console runs there"):
+            with pytest.raises(Failure, match="cannot query the console of localhost: no console is running there"):
                 await visitor.ask("localhost", "/api/v1/health")
 
     asyncio.run(play())

@@ -13,7 +13,7 @@ AGENT = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_0 like Mac OS X) AppleWebKit/605.
 
 def test_one_tap_allows_orders_on_the_page_where_one_is(console: Served, window: Window) -> None:
     console.change(SICK)
-    window.wait_for("Try web again")
+    window.wait_for("Clean up web")
     window.do("Network.setUserAgentOverride", userAgent=AGENT)
     window.resize(PHONE)
     window.open(f"{console.address}/login?to=/resources/web")
@@ -22,27 +22,27 @@ def test_one_tap_allows_orders_on_the_page_where_one_is(console: Served, window:
     window.click("Password")
     window.type("open sesame")
     window.press("Enter")
-    window.wait_for("You are looking only")
+    window.wait_for("Read-only mode is on")
     assert window.tell("location.pathname") == "/resources/web"
     assert window.tell(ORDERS) == 0
-    window.click("Allow orders")
+    window.click("Allow changes")
     window.wait_until(f"{ORDERS} > 0")
     assert window.tell("location.pathname") == "/resources/web"
     for page in ("/access", "/access/users/alice"):
         window.open(console.address + page)
-        window.wait_for("Logged in")
+        window.wait_for("Active sessions")
         assert window.tell(SIDEWAYS) is False, page
 
 
 def test_a_role_is_given_after_it_was_said_what_it_means(console: Served, window: Window) -> None:
     window.open(f"{console.address}/access")
-    window.wait_for("Everybody who gets in may do everything: access lists are off")
+    window.wait_for("ACLs are disabled: every user has full access")
     window.click("alice")
-    window.wait_for("What may alice do?")
-    window.click("Operate")
-    window.wait_for("Let alice operate the cluster?")
+    window.wait_for("Permissions of alice")
+    window.click("Operator")
+    window.wait_for("Give alice operator access?")
     window.wait_for("alice may start, stop and move resources")
-    window.click("Let alice operate the cluster")
+    window.click("Give alice operator access")
     window.wait_for("Done")
     window.open(f"{console.address}/access/users/alice")
     window.wait_for("may not fence nodes")

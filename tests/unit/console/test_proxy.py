@@ -78,7 +78,7 @@ def test_behind_a_proxy_without_tls_the_page_says_why_nobody_gets_in_and_no_word
                     await proxy.post("/login", data=form, headers=plain | {"origin": "http://n1"}),
                 ):
                     assert (answer.status_code, "set-cookie" in answer.headers) == (403, False)
-                    assert "Nobody can log in without HTTPS" in answer.text
+                    assert "Logging in requires HTTPS" in answer.text
                 ends_before = plain | {"sec-fetch-site": "none"}
                 assert "set-cookie" in (await proxy.get(f"/enter/{word}", headers=ends_before)).headers
 

@@ -106,7 +106,7 @@ def test_who_may_read_the_whole_cib_reads_the_log(tmp_path: Path, monkeypatch: p
                 if reads:
                     assert await log_as_read_by(user, here) == b"what happened"
                 else:
-                    with pytest.raises(Failure, match="may read the whole configuration") as refused:
+                    with pytest.raises(Failure, match="require read access to the whole CIB") as refused:
                         await log_as_read_by(user, here)
                     assert refused.value.rc == exit_codes.INSUFFICIENT_PRIVILEGES
 

@@ -26,14 +26,14 @@ ALICE = Subject("alice")
 ALICE_LINE = user_line("alice", "a")
 FROM_HERE = {"origin": HOST}
 ALL = {
-    "look at everything",
+    "read the whole CIB",
     "start, stop and restart resources",
-    "forget failures",
+    "clean up failures",
     "move resources",
-    "put nodes into standby, and back",
-    "fence nodes, and confirm that one is off",
+    "put nodes in standby and bring them online",
+    "fence nodes and confirm them as powered off",
     "change the configuration",
-    "give others access",
+    "manage ACLs",
 }
 
 
@@ -48,10 +48,10 @@ def ordered(trial: MemoryBackend, action: str, name: str = "alice") -> list[str]
     ("role", "allowed"),
     [
         ("none", set()),
-        ("look", {"look at everything"}),
+        ("look", {"read the whole CIB"}),
         (
             "operate",
-            ALL - {"fence nodes, and confirm that one is off", "change the configuration", "give others access"},
+            ALL - {"fence nodes and confirm them as powered off", "change the configuration", "manage ACLs"},
         ),
         ("all", ALL),
     ],
@@ -85,7 +85,7 @@ def test_who_operates_gives_the_orders_of_every_day() -> None:
         document = own.document
     assert b"cli-ban-web-on-all-nodes" in document.to_bytes()
     for order in (Order("resource.unmanage", "web"), Order("resource.delete", "web"), Order("cluster.maintenance")):
-        with pytest.raises(Failure, match="the access lists do not let user alice"):
+        with pytest.raises(Failure, match="the ACLs do not allow user alice"):
             orders.KINDS[order.action].work(TrialAs(document, ALICE), order, lambda told: None)
 
 
@@ -104,30 +104,30 @@ def test_who_operates_is_offered_what_he_may_do(action: str) -> None:
     except Failure as error:
         refusal = str(error)
     if action in OPERATING:
-        assert "access lists" not in refusal
+        assert "ACL" not in refusal
     else:
         assert own.document.version == document.version
 
 
 def test_before_lists_hold_it_is_said_who_may_do_what() -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
-    assert "Access lists are off" in ordered(trial, "access.look")[-1]
+    assert "ACLs are disabled" in ordered(trial, "access.look")[-1]
     told = ordered(trial, "access.all")
     assert told[:2] == [
-        "alice may do everything.",
-        "Before, by the lists: alice may look at everything, and change nothing.",
+        "alice has full access.",
+        "Previous permissions: alice has read-only access.",
     ]
     told = ordered(trial, "cluster.access-lists", "")
-    assert told[0] == "alice may do everything."
-    assert told[1].startswith("Everybody else may then do nothing, and that may be you")
+    assert told[0] == "alice has full access."
+    assert told[1].startswith("All other users will lose all access, possibly including you")
     assert len(ordered(trial, "access.look")) == 2
-    assert "have root run any agent" in ordered(trial, "cluster.no-access-lists", "")[0]
+    assert "run any agent as root" in ordered(trial, "cluster.no-access-lists", "")[0]
 
 
 def test_what_is_no_user_loses_nothing() -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     for name in ("bob", "web"):
-        with pytest.raises(Failure, match="no access list names"):
+        with pytest.raises(Failure, match="has no ACL entry"):
             ordered(trial, "access.none", name)
     assert trial.document.to_bytes() == Document.from_bytes(WELL.encode()).to_bytes()
 
@@ -157,7 +157,7 @@ def test_who_may_only_look_sees_no_button_and_is_refused_by_hand(tmp_path: Path)
                 assert (page.status_code, 'href="/act' in page.text) == (200, False), address
             for order in ({"action": "resource.stop", "name": "web"}, {"action": "cluster.maintenance"}):
                 answer = await browser.post("/api/v1/previews", json=order, headers=FROM_HERE)
-                assert (answer.status_code, "your access list" in answer.json()["title"]) == (403, True)
+                assert (answer.status_code, "your ACL" in answer.json()["title"]) == (403, True)
             assert (await browser.get("/act?action=resource.stop&name=web")).status_code == 403
             assert here.controller.writers == []
 
@@ -172,7 +172,7 @@ def test_who_operates_stops_a_service_and_changes_nothing_else(tmp_path: Path) -
             assert ("action=resource.stop" in page, "action=resource.unmanage" in page) == (True, False)
             assert "Done: Stop web" in await done(browser, "action=resource.stop&name=web")
             told = await done(browser, "action=cluster.maintenance")
-            assert "the access lists do not let user alice" in told
+            assert "the ACLs do not allow user alice" in told
             assert here.controller.writers == ["alice"]
 
     asyncio.run(play())

@@ -17,10 +17,10 @@ NO_DEVICE = WELL.replace('value="n1 n2"/>\n</instance', 'value="n1"/>\n</instanc
 @pytest.mark.parametrize(
     ("document", "lost", "sentence"),
     [
-        (WELL, "n1", "Yes: all that runs now would go on, some of it elsewhere."),
-        (WELL, "n2&step=node+n1+lost", "No: web, job would run nowhere."),
-        (SICK, "n1", "Yes: all that runs now would go on."),
-        (NO_DEVICE, "n2", "Not by itself: nothing can switch n2 off."),
+        (WELL, "n1", "Yes: all running services would survive, some after failover."),
+        (WELL, "n2&step=node+n1+lost", "No: web, job would be down."),
+        (SICK, "n1", "Yes: all running services would survive."),
+        (NO_DEVICE, "n2", "Not automatically: no device can fence n2."),
     ],
 )
 def test_the_loss_of_a_node_is_answered_in_one_sentence(
@@ -40,8 +40,8 @@ def test_steps_come_to_those_that_there_are_and_can_be_taken_out(tmp_path: Path)
     assert "recover web on n1" in one.text
     two = browser.get(f"{one.url}&kind=quorum&becomes=lost&explain=web")
     assert two.url.params.get_list("step") == ["operation web monitor failed n1", "quorum lost"]
-    assert "The nodes that are left would have no quorum." in words(two.text)
-    assert "Why web would be there" in words(two.text)
+    assert "The remaining nodes would have no quorum." in words(two.text)
+    assert "Placement of web" in words(two.text)
     assert 'href="/what-if?step=quorum+lost&amp;explain=web"' in two.text
 
 
@@ -74,11 +74,11 @@ def test_what_is_not_there_can_not_be_supposed(tmp_path: Path, step: dict[str, s
 def test_every_loss_is_told_beside_it_and_follows_the_document(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     assert 'href="/drill"' in browser.get("/what-if").text
-    assert "Every service should survive each single loss" in words(browser.get("/drill").text)
+    assert "Every service should survive any single failure" in words(browser.get("/drill").text)
     (tmp_path / "cib.xml").write_text(NO_DEVICE)
     found = browser.get("/api/v1/drill").json()
     worst = next(row for row in found["rows"] if row["title"] == "n2")
-    assert worst["reasons"][0].startswith("nothing can fence n2")
+    assert worst["reasons"][0].startswith("no device can fence n2")
     page = browser.get("/drill").text
-    assert "To mend it: Configure a fencing device for n2" in words(page)
+    assert "Advice: Configure a fencing device for n2" in words(page)
     assert 'href="/what-if?step=node+n2+lost"' in page

@@ -35,30 +35,30 @@ def test_what_is_down_and_why_takes_no_tap_and_its_remedy_two(console: Served, w
     window.resize(PHONE)
     console.change(SICK)
     window.wait_for("can't mount /dev/vg/web: no such device")
-    assert window.says("web runs nowhere")
+    assert window.says("web is not running")
     assert window.tell(ON_THE_FIRST_SCREEN)
-    clicks(window, "Try web again", "Try web again")
-    window.wait_for("Ordered at")
+    clicks(window, "Clean up web", "Clean up web")
+    window.wait_for("Requested at")
     assert {type(order) for order in console.here.controller.orders} == {CleanupResource}
 
 
 def test_that_a_lost_node_is_off_takes_two_taps_and_its_name(console: Served, window: Window) -> None:
     console.change(LOST)
-    window.wait_for("web counts as down, and waits for the fencing of n2")
-    clicks(window, "n2 is off")
+    window.wait_for("web is considered down and is waiting for the fencing of n2")
+    clicks(window, "Confirm that n2 is powered off")
     window.go_to("confirm")
     window.type("n2")
-    clicks(window, "n2 is off")
-    window.wait_for("Done: n2 is off")
+    clicks(window, "Confirm that n2 is powered off")
+    window.wait_for("Done: Confirm that n2 is powered off")
     assert [type(order) for order in console.here.controller.orders] == [ConfirmFenced]
 
 
 def test_patching_takes_four_clicks_there_and_back(console: Served, window: Window) -> None:
-    clicks(window, "n1", "Patch it", "Move its services away")
-    window.wait_for("Nothing runs on n1: you may patch it now.")
+    clicks(window, "n1", "Patch node", "Put in standby")
+    window.wait_for("No resources are running on n1. You can patch it now.")
     window.wait(2000)
-    clicks(window, "It is patched")
-    window.wait_for("n1 takes part again.")
+    clicks(window, "Bring online")
+    window.wait_for("n1 is back in service.")
 
 
 @pytest.mark.parametrize(
@@ -66,24 +66,24 @@ def test_patching_takes_four_clicks_there_and_back(console: Served, window: Wind
     [
         (["Move web", "Move web"], "web runs on n2"),
         (["Stop web", "Stop web"], "Done: Stop web"),
-        (["Restart web", "Restart web"], "Ordered at"),
-        (["n1", "What if it is lost?"], "Yes"),
-        (["History"], "What happened"),
+        (["Restart web", "Restart web"], "Requested at"),
+        (["n1", "Simulate node failure"], "Yes"),
+        (["History"], "Time range and filters"),
     ],
     ids=["move", "stop", "restart", "what if", "last night"],
 )
 def test_the_tasks_of_a_week(console: Served, window: Window, controls: list[str], says: str) -> None:
     window.resize(DESK)
-    window.wait_for("Nothing is wrong now")
+    window.wait_for("No critical problems")
     clicks(window, *controls)
     window.wait_for(says)
 
 
 def test_a_value_is_changed_by_five_clicks_and_its_field(console: Served, window: Window) -> None:
     window.resize(DESK)
-    clicks(window, "Resources", "power", "Change its configuration")
+    clicks(window, "Resources", "power", "Edit configuration")
     fill(window, {"params.ip": "192.0.2.9"})
-    clicks(window, "See what it leads to", "Apply")
+    clicks(window, "Preview", "Apply")
     window.wait_for("Done")
     assert 'value="192.0.2.9"' in console.here.controller.document
 
@@ -93,8 +93,8 @@ def test_a_new_cluster_is_asked_for_fencing_first_and_has_it_after_five_clicks(c
     console.change(
         re.sub("<resources>.*</constraints>", "<resources/><constraints/>", cluster(node(1) + node(2)), flags=re.S)
     )
-    clicks(window, "Set up the first service", "Set it up", "fence_ipmilan")
+    clicks(window, "Set up the first service", "Set up", "fence_ipmilan")
     fill(window, {"n1:ip": "192.0.2.1", "n2:ip": "192.0.2.2", "username": "admin", "password": "secret"})
-    clicks(window, "See what it leads to", "Apply")
+    clicks(window, "Preview", "Apply")
     window.wait_for("Done")
     assert all(f'<primitive id="fence-{name}"' in console.here.controller.document for name in ("n1", "n2"))

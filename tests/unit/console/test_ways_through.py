@@ -14,15 +14,17 @@ from tests.unit.console.test_emergencies import Person, at_night
 def test_all_that_one_has_to_know_of_a_lost_node_is_on_one_page(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         told = await person.opens("/fencing")
-        assert "n2 is lost, and may still run" in told
-        assert "This waits until it is certain that n2 is off: web starts on n1 job starts on n1" in told
+        assert "n2 is unclean and may still be running" in told
+        assert "These actions are blocked until n2 is fenced: web starts on n1 job starts on n1" in told
         assert "n2 could not be fenced by power on n1: no route to host" in told
-        assert "If n2 still runs, two nodes write to the same disks, and their data is lost." in told
-        assert "it is “n2”" in await person.agrees("n2 is off")
+        assert "If n2 is still running, two nodes can write to the same disks and corrupt data." in told
+        assert "Type “n2”" in await person.agrees("Confirm that n2 is powered off")
         await person.opens("/fencing")
-        assert (await person.agrees("n2 is off", confirm="n2")).startswith("Done: n2 is off")
+        assert (await person.agrees("Confirm that n2 is powered off", confirm="n2")).startswith(
+            "Done: Confirm that n2 is powered off"
+        )
         assert [type(order) for order in here.controller.orders] == [ConfirmFenced]
-        assert "Nobody waits for a node to be fenced." in await person.opens("/fencing")
+        assert "No fencing is pending." in await person.opens("/fencing")
 
     tried = FenceRecord("n2", "reboot", FencingState.FAILED, "n1", "n1", "power", "crmd", AT + 100, "no route to host")
     at_night(tmp_path, LOST, play, tried)
@@ -49,9 +51,9 @@ def test_levels_are_told_in_their_order(tmp_path: Path) -> None:
 def test_the_devices_are_tested_from_the_page(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         await person.opens("/act?action=cluster.fence-test")
-        told = await person.agrees("Ask all fencing devices")
-        assert "power, asked by n2 about n1: on" in told
-        assert "every node could be fenced by all that is configured for it" in told
+        told = await person.agrees("Test all fence devices")
+        assert "power, tested from n2 for n1: on" in told
+        assert "All configured fence devices passed the test for every node" in told
 
     at_night(tmp_path, WELL, play)
 
@@ -60,19 +62,19 @@ def test_a_node_is_led_out_and_back(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         told = await person.opens("/patching/n1")
         assert "web is down while it moves from n1 to n2" in told
-        told = await person.agrees("Move its services away")
-        assert "Nothing runs on n1: you may patch it now." in told
+        told = await person.agrees("Put in standby")
+        assert "No resources are running on n1. You can patch it now." in told
         assert "web ocf:heartbeat:Dummy Started n2" in await person.opens("/resources")
         told = await person.opens("/patching/n1")  # found again
-        assert "When you have patched it Nothing moves on account of it." in told
+        assert "After patching No resources will move." in told
         there = here.controller.document
         away = 'in_ccm="false" crmd="offline" join="down" expected="down"'
         here.controller.change(there.replace('in_ccm="true" crmd="online" join="member" expected="member"', away, 1))
-        assert "n1 is not there now" in await person.opens("/patching/n1")
+        assert "n1 is not online" in await person.opens("/patching/n1")
         here.controller.change(there)
         await person.opens("/patching/n1")
-        told = await person.agrees("It is patched: let it run services")
-        assert "n1 takes part again." in told
+        told = await person.agrees("Bring online")
+        assert "n1 is back in service." in told
         assert "Patch n2 next" in told
 
     at_night(tmp_path, WELL, play)
@@ -87,8 +89,8 @@ def test_what_can_not_leave_is_named(tmp_path: Path) -> None:
 
     async def play(here: House, person: Person) -> None:
         await person.opens("/act?action=node.standby&name=n1")
-        told = await person.agrees("Standby of n1")
-        assert told.startswith("It was ordered, and did not come to it: Standby of n1 web still runs on n1")
-        assert "Wait before you patch n1: 1 still runs there. web" in await person.opens("/patching/n1")
+        told = await person.agrees("Put n1 in standby")
+        assert told.startswith("Accepted but not completed: Put n1 in standby web still runs on n1")
+        assert "Wait before you patch n1: 1 resource is still running there. web" in await person.opens("/patching/n1")
 
     at_night(tmp_path, document, play)

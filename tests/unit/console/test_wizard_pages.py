@@ -11,29 +11,29 @@ from tests.unit.console.drafting import Editor
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.crmsh.shell import run
 
-SEE, APPLY = "See what it leads to", "Apply"
+SEE, APPLY = "Preview", "Apply"
 NEW = EMPTY.replace("<nodes/>", '<nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes>')
 
 
 def test_a_new_cluster_gets_fencing_then_an_address_then_a_service(tmp_path: Path) -> None:
     editor = Editor(tmp_path / "cib.xml", NEW)
     told = editor.opens("/wizards")
-    assert told.index("Fencing A lost node") < told.index("An address It moves") < told.index("A service Choose one")
-    editor.follows("Set it up")
+    assert told.index("Fencing powers off") < told.index("Virtual IP address Clients") < told.index("Service Choose")
+    editor.follows("Set up")
     editor.opens("/wizards/fencing?agent=fence_ipmilan")
     told = editor.presses(SEE, **{"n1:ip": "192.0.2.1", "username": "admin", "password": SECRET})
-    assert "This is required" in told
+    assert "This field is required" in told
     told = editor.presses(SEE, **{"n2:ip": "192.0.2.2"})
     assert "fence-n1 primitive, new" in told
     assert SECRET not in editor.page
     draft = editor.address
-    editor.follows("Change or add something else")
-    assert "Fencing is there" in editor.follows("A service, by a wizard")
+    editor.follows("Add more changes")
+    assert "Fencing configured" in editor.follows("Wizards")
     editor.opens(draft)
     editor.presses(APPLY)
     text = run(editor.path, "configure show").out
     assert all(part in text for part in ("ip=192.0.2.1", "pcmk_host_list=n2", "stonith-enabled=true"))
-    assert "Fencing is there" in editor.opens("/wizards")
+    assert "Fencing configured" in editor.opens("/wizards")
 
 
 def test_a_wizard_makes_what_crm_script_makes(tmp_path: Path) -> None:
@@ -55,7 +55,7 @@ def test_a_wizard_makes_what_crm_script_makes(tmp_path: Path) -> None:
     [
         ({"id": "vip", "ip": "192.0.2.700"}, "Expected an IPv4 or IPv6 address"),
         ({"id": "web", "ip": "192.0.2.7"}, "the id 'web' is in use by a primitive"),
-        ({"ip": "192.0.2.7"}, "This is required"),
+        ({"ip": "192.0.2.7"}, "This field is required"),
     ],
 )
 def test_what_is_wrong_is_said_and_what_was_typed_stays(tmp_path: Path, given: dict[str, str], says: str) -> None:
@@ -70,11 +70,11 @@ def test_a_wizard_adds_to_a_draft_and_pressing_twice_adds_once(tmp_path: Path) -
     editor = Editor(tmp_path / "cib.xml", WELL)
     editor.opens("/drafts/new?object=web")
     editor.presses(SEE, meta__priority="7")
-    editor.follows("Change or add something else")
-    editor.follows("A service, by a wizard")
-    editor.follows("Address that moves with a service")
+    editor.follows("Add more changes")
+    editor.follows("Wizards")
+    editor.follows("Virtual IP address")
     told = editor.presses(SEE, id="vip", ip="192.0.2.7")
-    assert told.startswith("Change web, vip")
+    assert told.startswith("Draft: web, vip")
     assert editor.sends_again() == told
 
 
