@@ -1,4 +1,4 @@
-"""The web console of a node, as systemd runs it, on a cluster that runs and then does not."""
+"""The console under systemd, while the cluster runs, stops and restarts."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def machine(tmp_path: Path) -> Iterator[Machine]:
         machine.close()
 
 
-def test_it_follows_the_cluster_and_goes_on_without_it(machine: Machine) -> None:
+def test_the_console_survives_a_cluster_restart(machine: Machine) -> None:
     enabled = machine.run("crm", "console", "enable", str(PORT))
     assert enabled.stdout.startswith(f"https://node1:{PORT}\n"), enabled.stderr
     address = machine.run("crm", "console", "open").stdout.strip().replace("node1", "localhost")

@@ -1,4 +1,4 @@
-"""What the console tells of a real night: a node is lost and fenced, and what it ran is started elsewhere."""
+"""The console's history of a real node failure, fencing and failover."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.unit.console.test_past import let_in
 pytestmark = pytest.mark.lab
 
 
-def test_the_night_is_told_with_its_cause_and_who_is_missing(make_cluster: ClusterMaker, tmp_path: Path) -> None:
+def test_history_shows_the_failover_its_cause_and_missing_nodes(make_cluster: ClusterMaker, tmp_path: Path) -> None:
     cluster = make_cluster(2)
     on_node2 = {name for name, node in cluster.wait_running(on="node1").placements.items() if node == "node2"}
     since = boottime_ms()
@@ -51,7 +51,7 @@ def test_the_night_is_told_with_its_cause_and_who_is_missing(make_cluster: Clust
 
 
 @pytest.mark.long(seconds=25, watches=("lab/console.py", "lab/forwarding.py", "console/cluster_feed.py"))
-def test_the_console_of_a_kept_lab_has_the_takeover_that_its_own_node_missed(make_cluster: ClusterMaker) -> None:
+def test_a_rejoined_node_shows_the_failover_that_it_missed(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     lab = cluster.lab
     lab.power_cut("node1")

@@ -123,7 +123,7 @@ def lose_the_node_that_serves_the_page(lab: Lab, window: Window, other: str) -> 
 
 
 @pytest.mark.long(seconds=60, watches=("console/web/static/", "console/cluster_feed.py"))
-def test_whatever_fails_the_page_says_so_and_leads_on(cluster: TestCluster, window: Window) -> None:
+def test_pages_report_and_recover_from_daemon_link_and_node_failures(cluster: TestCluster, window: Window) -> None:
     lab = cluster.lab
     give_address(lab, "node1")
     window.open(CONSOLE)

@@ -1,4 +1,4 @@
-"""What is ordered from the console in a real cluster: a node is patched, fenced, and said to be off."""
+"""Patching, fencing and manual confirmation from the console of a real cluster."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def is_whole(seen: StatusSample) -> bool:
     return seen.idle and len(seen.members) == 2
 
 
-def test_a_node_is_patched_fenced_and_said_to_be_off(make_cluster: ClusterMaker, tmp_path: Path) -> None:
+def test_a_node_is_patched_fenced_and_confirmed_as_off(make_cluster: ClusterMaker, tmp_path: Path) -> None:
     cluster = make_cluster(2)
     lab = cluster.lab
 
@@ -76,7 +76,7 @@ def test_a_node_is_patched_fenced_and_said_to_be_off(make_cluster: ClusterMaker,
 
 
 @pytest.mark.long(seconds=25, watches=("console/actions/", "manage/actions/outcome.py"))
-def test_what_fails_for_an_order_is_what_its_page_says(make_cluster: ClusterMaker, tmp_path: Path) -> None:
+def test_a_job_reports_a_failed_stop_and_its_fencing(make_cluster: ClusterMaker, tmp_path: Path) -> None:
     cluster = make_cluster(2)
     lab = cluster.lab
 

@@ -1,4 +1,4 @@
-"""Nineteen states of a real cluster: the first page in a browser says what the shell says, and what the agents did."""
+"""In nineteen states of a real cluster, the Status page agrees with the shell and the agents."""
 
 from __future__ import annotations
 
@@ -181,7 +181,7 @@ def test_states_of_services(scene: Scene) -> None:
 
 
 @pytest.mark.long(seconds=25, watches=WATCHED)
-def test_a_part_of_the_cluster_and_an_empty_one(scene: Scene) -> None:
+def test_a_restricted_view_and_an_empty_cluster(scene: Scene) -> None:
     lab, shows, crm = scene.lab, scene.shows, scene.crm
     configure(lab, LISTS)
     scene.look_from("node3", "bob")

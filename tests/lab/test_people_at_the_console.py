@@ -1,4 +1,4 @@
-"""People in real browsers at the consoles of a real cluster: logins, orders, drafts, tabs, strangers, no scripts."""
+"""Browser tests against a real cluster: logins, actions, drafts, tabs, CSRF and use without JavaScript."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ def follow(window: Window, *ways: str) -> None:
 
 
 @pytest.mark.long(seconds=15, watches=("console/web/",))
-def test_a_login_ends_with_its_password_and_what_was_typed_stays(house: House, browser: Chromium) -> None:
+def test_a_password_change_ends_the_session_and_preserves_input(house: House, browser: Chromium) -> None:
     window = visit(browser, "erin", "/resources")
     window.tell("document.querySelector('main input[name=text]').focus()")
     window.type("fo")
@@ -123,7 +123,7 @@ def test_a_login_ends_with_its_password_and_what_was_typed_stays(house: House, b
     window.wait_until("location.pathname === '/login'")
 
 
-def test_five_wrong_passwords_are_enough_and_an_address_counts_once(house: House, browser: Chromium) -> None:
+def test_logins_are_throttled_and_links_work_once(house: House, browser: Chromium) -> None:
     address = house.crm("console", "open").strip()
     window, other = browser.window(), browser.window()
     window.open(address)
@@ -174,7 +174,7 @@ def test_seven_tabs_hidden_ones_and_a_laptop_that_slept(house: House, browser: C
     assert not window.says("No response from")
 
 
-def test_who_reads_types_or_points_is_not_disturbed(house: House, browser: Chromium) -> None:
+def test_live_updates_preserve_focus_and_input(house: House, browser: Chromium) -> None:
     rows = "[...document.querySelectorAll('main tr[data-key] th a')].map((each) => each.textContent.trim()).join()"
     window = visit(browser, page="/resources")
     before = window.tell(rows)
@@ -196,7 +196,7 @@ def test_who_reads_types_or_points_is_not_disturbed(house: House, browser: Chrom
     assert window.tell("document.activeElement.value") == "fo"
 
 
-def test_without_scripts_who_was_shown_less_is_asked_again(house: House, browser: Chromium) -> None:
+def test_new_interruptions_require_confirmation_without_javascript(house: House, browser: Chromium) -> None:
     window, before = browser.window(scripts=False), house.stops("four")
     window.open(house.crm("console", "open", on="node1").strip())
     wait_until_nothing_is_wrong(window)
@@ -216,7 +216,7 @@ def test_without_scripts_who_was_shown_less_is_asked_again(house: House, browser
     window.wait_until("location.pathname === '/login'")
 
 
-def test_pressing_twice_losing_the_answer_and_going_back_do_it_once(house: House, browser: Chromium) -> None:
+def test_double_clicks_and_retries_run_an_action_once(house: House, browser: Chromium) -> None:
     order, before = "/act?action=resource.restart&name=three", house.stops("three")
     window = visit(browser, page=order)
     window.tell("{ const button = document.querySelector('main form button'); button.click(); button.click(); }")
@@ -258,7 +258,7 @@ def apply(window: Window) -> None:
 
 
 @pytest.mark.long(seconds=16, watches=("console/drafts/",))
-def test_two_people_change_the_same_and_one_takes_it_back(house: House, browser: Chromium) -> None:
+def test_two_users_resolve_conflicting_drafts(house: House, browser: Chromium) -> None:
     alice, bob = visit(browser), visit(browser, "bob")
 
     def three() -> str:
@@ -283,7 +283,7 @@ def test_two_people_change_the_same_and_one_takes_it_back(house: House, browser:
         house.crm("resource", "meta", "three", "delete", "priority")
 
 
-def test_a_change_is_taken_back_under_later_ones(house: House, browser: Chromium) -> None:
+def test_undo_preserves_later_changes(house: House, browser: Chromium) -> None:
     window = visit(browser)
     for priority in ("3", "4"):
         house.crm("resource", "meta", "three", "set", "priority", priority)
@@ -317,7 +317,7 @@ esac
 """
 
 
-def test_whatever_a_cluster_says_is_text_and_fits(house: House, browser: Chromium, tmp_path: Path) -> None:
+def test_hostile_text_is_escaped_and_fits(house: House, browser: Chromium, tmp_path: Path) -> None:
     for name, text in ("agent", AGENT), ("said", f"{HOSTILE}{'x' * 10_000}\n"):
         (tmp_path / name).write_text(text)
     house.lab.install_script(tmp_path / "agent", "/usr/lib/ocf/resource.d/lab/Hostile")
@@ -348,7 +348,7 @@ def test_whatever_a_cluster_says_is_text_and_fits(house: House, browser: Chromiu
         assert window.tell("document.documentElement.scrollWidth") <= 320, address
 
 
-def test_pages_of_others_can_neither_read_nor_order_nor_frame(house: House, browser: Chromium) -> None:
+def test_other_origins_cannot_read_write_or_frame(house: House, browser: Chromium) -> None:
     window = visit(browser)
     window.do("Page.setBypassCSP", enabled=True)
     window.open(f"{THERE}/login")
@@ -381,7 +381,7 @@ def press(window: Window, *ways: str) -> None:
 
 
 @pytest.mark.long(seconds=14, watches=("console/web/",))
-def test_what_is_done_at_night_or_often_needs_no_mouse(house: House, browser: Chromium) -> None:
+def test_common_tasks_work_by_keyboard(house: House, browser: Chromium) -> None:
     window = visit(browser)
     house.breaks("four")
     window.wait_for("four is not running")
@@ -444,7 +444,7 @@ LISTEN = """(() => {
 
 
 @pytest.mark.long(seconds=30, watches=("console/web/",))
-def test_who_only_looks_can_order_nothing_and_what_is_hidden_is_nowhere(house: House, browser: Chromium) -> None:
+def test_acls_block_actions_and_hide_objects(house: House, browser: Chromium) -> None:
     logged = ("ocf:lab:Logged", "params", f"lab={house.lab.directory}")
     house.crm("configure", "primitive", HIDDEN, *logged)
     house.crm(

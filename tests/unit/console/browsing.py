@@ -1,4 +1,4 @@
-"""A browser without a window that was let in."""
+"""An HTTP test client that is logged in to the console of a CIB file."""
 
 from __future__ import annotations
 

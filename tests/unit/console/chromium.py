@@ -1,4 +1,4 @@
-"""Debian's Chromium without a window, driven over its own pipe: what scripts do with a page, and what people see."""
+"""Drives headless Chromium through the DevTools protocol for browser tests."""
 
 from __future__ import annotations
 

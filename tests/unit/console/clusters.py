@@ -1,4 +1,4 @@
-"""Clusters that the console is asked about: one that is well, one that is not, and one whose texts mean harm."""
+"""Example CIBs for console tests: healthy, failed, unclean and with hostile text."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One browser for all tests that need one, and a console for each."""
+"""Fixtures that provide one shared Chromium and a fresh console for each test."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a cluster does that a test has told its controller to be: orders lead to what the policy engine decides."""
+"""Makes the mock controller carry out fencing, cleanup and the scheduler's planned actions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Somebody who changes the configuration by the console's forms, in a browser that runs no scripts."""
+"""A test client that edits the configuration through the console's forms, without JavaScript."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A console of a node in one event loop: both its sides, and a controller that says what a test wants."""
+"""Runs both console processes and a mock controller in one event loop."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Nodes with a past, each with its console, which ask each other without a network."""
+"""Test nodes with history files, whose consoles query each other without a network."""
 
 from __future__ import annotations
 

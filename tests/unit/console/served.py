@@ -1,4 +1,4 @@
-"""A node's console behind a real port, for a real browser: the test goes on beside it."""
+"""Serves a test console on a loopback port for a real browser."""
 
 from __future__ import annotations
 

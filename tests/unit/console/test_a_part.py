@@ -1,4 +1,4 @@
-"""Who may see a part of the cluster is told so, and nothing about what is hidden."""
+"""Users with a restrictive ACL see a notice and no claims about hidden objects."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -51,7 +51,7 @@ def as_alice(directory: Path, document: str, rights: dict[str, str], play: Calla
         ((WEB,), "The state of all services is unknown"),
     ],
 )
-def test_what_is_hidden_is_not_missing(tmp_path: Path, reads: tuple[str, ...], headline: str) -> None:
+def test_hidden_objects_are_not_reported_as_missing(tmp_path: Path, reads: tuple[str, ...], headline: str) -> None:
     async def play(person: Person) -> None:
         told = await person.opens("/")
         assert told.startswith(headline), told
@@ -65,7 +65,7 @@ def test_what_is_hidden_is_not_missing(tmp_path: Path, reads: tuple[str, ...], h
     as_alice(tmp_path, WELL, dict.fromkeys(reads, "read"), play)
 
 
-def test_what_he_sees_of_a_fault_is_told_without_a_guessed_reason(tmp_path: Path) -> None:
+def test_visible_failures_are_shown_without_a_guessed_reason(tmp_path: Path) -> None:
     async def play(person: Person) -> None:
         told = await person.opens("/")
         assert told.startswith("web is not running")
@@ -77,7 +77,7 @@ def test_what_he_sees_of_a_fault_is_told_without_a_guessed_reason(tmp_path: Path
     as_alice(tmp_path, SICK, dict.fromkeys((WEB, NODES, STATUS), "read"), play)
 
 
-def test_orders_are_offered_where_he_may_write(tmp_path: Path) -> None:
+def test_actions_are_offered_only_for_writable_objects(tmp_path: Path) -> None:
     async def play(person: Person) -> None:
         await person.opens("/resources")
         assert [name for name in ("web", "job") if f"resource.stop&amp;name={name}" in person.page] == ["web"]
@@ -129,7 +129,7 @@ def test_a_node_that_may_run_hidden_resources_is_not_cleared_for_patching(tmp_pa
     as_alice(tmp_path, document, {NODES: "write", STATUS: "read", OPTIONS: "read"}, play)
 
 
-def test_who_may_see_all_reads_no_caveat(tmp_path: Path) -> None:
+def test_full_access_shows_no_acl_notice(tmp_path: Path) -> None:
     async def play(person: Person) -> None:
         assert "No running resources will be interrupted" in await person.opens(
             "/act?action=resource.unmanage&name=web"

@@ -1,4 +1,4 @@
-"""The screen 'Access': who may do what, what ends a login or a token, and who is told of it."""
+"""The Access page lists permissions and revokes sessions and tokens."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ async def entered(here: House, browser: httpx2.AsyncClient, user: str = "root") 
         await browser.post("/login", data={"user": user, "password": user[0]}, headers=FROM_HERE)
 
 
-def test_it_says_who_gets_in_how_and_who_is_in(tmp_path: Path) -> None:
+def test_users_credentials_and_sessions_are_listed(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, WELL, USERS) as here, here.browser() as browser, here.browser() as other:
             await entered(here, other, "bob")
@@ -51,7 +51,7 @@ def test_it_says_who_gets_in_how_and_who_is_in(tmp_path: Path) -> None:
     asyncio.run(play())
 
 
-def test_who_does_not_manage_access_sees_and_ends_only_what_is_his(
+def test_ordinary_users_see_and_revoke_only_their_own_credentials(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(session_answers, "HOLDS_S", 0)
@@ -83,7 +83,7 @@ def test_who_does_not_manage_access_sees_and_ends_only_what_is_his(
     asyncio.run(play())
 
 
-def test_a_login_is_ended_by_who_manages_access_and_nodes_that_do_not_know_are_named(tmp_path: Path) -> None:
+def test_revoking_a_session_reports_unreachable_nodes(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, WELL, USERS) as here, here.browser() as browser, here.browser() as bob:
             await entered(here, bob, "bob")
@@ -105,7 +105,7 @@ def test_a_login_is_ended_by_who_manages_access_and_nodes_that_do_not_know_are_n
     asyncio.run(play())
 
 
-def test_somebody_whose_lists_are_hidden_from_him_is_told_so(tmp_path: Path) -> None:
+def test_hidden_acls_are_reported_as_hidden(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, DOCUMENT, USERS) as here, here.browser() as browser:
             await entered(here, browser, "alice")

@@ -1,4 +1,4 @@
-"""Each page can be used by everybody: axe-core finds nothing, it fits on a phone, and a finger hits what it means."""
+"""Pages pass axe-core, fit a phone and have large enough touch targets."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def barriers(window: Window, address: str, page: str, width: int) -> list[str]:
 
 
 @pytest.mark.parametrize(("width", "scheme"), [(PHONE, "light"), (DESK, "dark")])
-def test_nobody_is_left_out(console: Served, browser: Chromium, width: int, scheme: str) -> None:
+def test_pages_are_accessible(console: Served, browser: Chromium, width: int, scheme: str) -> None:
     window = browser.window(width)
     window.do("Page.setBypassCSP", enabled=True)
     window.do("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])

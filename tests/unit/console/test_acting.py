@@ -1,4 +1,4 @@
-"""Doing something from a page: what it leads to is shown first, agreed to, done once, and can be taken back."""
+"""Console actions are previewed, confirmed, run once and can be undone."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class Person:
         return words(self.page)
 
 
-def test_a_service_is_stopped_and_that_is_taken_back(tmp_path: Path) -> None:
+def test_stop_and_undo(tmp_path: Path) -> None:
     person = Person(tmp_path / "cib.xml", WELL)
     person.opens("/resources/web")
     told = person.opens(person.link("Stop"))
@@ -60,7 +60,7 @@ def test_a_service_is_stopped_and_that_is_taken_back(tmp_path: Path) -> None:
     assert "No critical problems" in person.opens("/")
 
 
-def test_a_finding_has_the_button_that_mends_it(tmp_path: Path) -> None:
+def test_a_finding_offers_its_remedy_as_a_button(tmp_path: Path) -> None:
     person = Person(tmp_path / "cib.xml", SICK)
     assert "Fix the cause, then clear the failure. Clean up web" in person.opens("/")
     told = person.opens(person.link("Clean up web"))
@@ -82,7 +82,7 @@ def test_a_move_takes_two_clicks_and_offers_the_other_nodes(tmp_path: Path) -> N
     assert "crm resource clear web" in person.agrees()
 
 
-def test_who_was_shown_less_is_asked_again(tmp_path: Path) -> None:
+def test_new_interruptions_require_a_new_confirmation(tmp_path: Path) -> None:
     person = Person(tmp_path / "cib.xml", WELL.replace('first="web" then="job"', 'first="power" then="job"'))
     assert "job is stopped" not in person.opens("/act?action=resource.stop&name=web")
     shown = person.page
@@ -94,7 +94,7 @@ def test_who_was_shown_less_is_asked_again(tmp_path: Path) -> None:
     assert person.agrees()  # asks again, since it is not what was done
 
 
-def test_pressing_twice_does_it_once(tmp_path: Path) -> None:
+def test_a_repeated_confirmation_runs_once(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     order = {"action": "node.standby", "name": "n1"}
     shown = browser.post("/api/v1/previews", json=order, headers=HERE).json()
@@ -118,14 +118,14 @@ def test_pressing_twice_does_it_once(tmp_path: Path) -> None:
         ({"name": "web"}, 400, "action"),
     ],
 )
-def test_what_cannot_be_done_is_refused_with_its_reason(
+def test_invalid_actions_are_rejected_with_a_reason(
     tmp_path: Path, order: dict[str, str], status: int, says: str
 ) -> None:
     answer = Browser(tmp_path / "cib.xml", WELL).post("/api/v1/previews", json=order, headers=HERE)
     assert (answer.status_code, says in answer.json()["title"]) == (status, True), answer.text
 
 
-def test_nobody_agrees_for_somebody_else(tmp_path: Path) -> None:
+def test_forged_and_foreign_confirmations_are_rejected(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     shown = browser.post("/api/v1/previews", json={"action": "cluster.maintenance"}, headers=HERE).json()
     assert browser.post("/act", data={"expect": shown["expect"]}).status_code == 403  # no page of ours
@@ -136,7 +136,7 @@ def test_nobody_agrees_for_somebody_else(tmp_path: Path) -> None:
     assert (tmp_path / "cib.xml").read_text() == WELL
 
 
-def test_what_may_not_be_written_has_no_buttons(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_read_only_file_has_no_buttons(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("os.access", lambda path, mode: False)
     person = Person(tmp_path / "cib.xml", SICK)
     assert "cib.xml is not writable" in unescape(person.browser.get("/").text)
@@ -144,7 +144,7 @@ def test_what_may_not_be_written_has_no_buttons(tmp_path: Path, monkeypatch: pyt
     assert person.browser.get("/act?action=resource.stop&name=web").status_code == 403
 
 
-def test_secrets_are_masked_in_what_changes(tmp_path: Path) -> None:
+def test_secrets_are_masked_in_the_preview_diff(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     shown = browser.post("/api/v1/previews", json={"action": "resource.stop", "name": "power"}, headers=HERE)
     assert "target-role=Stopped" in shown.text

@@ -1,4 +1,4 @@
-"""What took long is not found out again at once."""
+"""Expensive history results are cached."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from console.web import cluster_history
 from console.web.cluster_history import AnswerCache
 
 
-def test_what_took_long_rests_in_proportion_and_all_else_is_new_each_time() -> None:
+def test_cache_lifetime_is_proportional_to_cost() -> None:
     now, busy, count = [100.0], [0.0], [0]
 
     def find_out(cost: float) -> int:

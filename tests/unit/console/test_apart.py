@@ -1,4 +1,4 @@
-"""Work in a process of its own: it returns a value or a refusal, and never more than that."""
+"""Forked workers return a value or an error, time out, and inherit no connections."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ def ask(work):
     return asyncio.run(play())
 
 
-def test_its_answer_comes_from_another_process() -> None:
+def test_work_runs_in_a_child_process() -> None:
     assert ask(lambda: [os.getpid()]) != [os.getpid()]
     assert len(ask(lambda: list(range(1_000_000)))) == 1_000_000
 
 
-def test_a_refusal_and_a_fault_are_told(capfd: pytest.CaptureFixture[str]) -> None:
+def test_failures_and_crashes_are_reported(capfd: pytest.CaptureFixture[str]) -> None:
     def refuse() -> list[int]:
         raise Failure(105, "there is no web", ("look again",))
 
@@ -38,13 +38,13 @@ def test_a_refusal_and_a_fault_are_told(capfd: pytest.CaptureFixture[str]) -> No
     assert "ZeroDivisionError" in capfd.readouterr().err
 
 
-def test_what_never_ends_is_ended(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_endless_work_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(side_process, "ELAPSED_S_MAX", 0.1)
     with pytest.raises(Failure, match="ended without a result"):
         ask(lambda: time.sleep(1000))
 
 
-def test_it_holds_no_connection_open() -> None:
+def test_the_child_closes_inherited_descriptors() -> None:
     ours, theirs = os.pipe()
 
     async def play() -> bytes:

@@ -1,4 +1,4 @@
-"""A page in a real browser: it is as the cluster is, and leaves alone whoever works with it."""
+"""Live updates in Chromium keep pages current without disturbing the user."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ MORE = WELL.replace(
 """One service more, which does not run yet."""
 
 
-def test_a_page_follows_the_cluster_and_keeps_what_is_typed(console: Served, window: Window) -> None:
+def test_live_updates_preserve_typed_input(console: Served, window: Window) -> None:
     window.tell("document.querySelector('input[type=search]').value = 'we'")
     console.change(SICK)
     window.wait_for("web is not running")
@@ -26,7 +26,7 @@ def test_a_page_follows_the_cluster_and_keeps_what_is_typed(console: Served, win
     assert window.tell("document.querySelectorAll('.copy').length == document.querySelectorAll('code.command').length")
 
 
-def test_what_needs_somebody_is_read_aloud_once(console: Served, window: Window) -> None:
+def test_critical_problems_are_announced_once(console: Served, window: Window) -> None:
     read = "document.getElementById('told').textContent"
     console.change(SICK)
     window.wait_for("web is not running")
@@ -42,7 +42,7 @@ def test_what_needs_somebody_is_read_aloud_once(console: Served, window: Window)
     assert window.tell(read) == ""
 
 
-def test_what_is_read_aloud_is_true_then_and_so_is_the_recovery(console: Served, window: Window) -> None:
+def test_announcements_are_current_and_include_recovery(console: Served, window: Window) -> None:
     window.tell("""window.heard = [];
       new MutationObserver(() => heard.push(told.textContent)).observe(told, { childList: true })""")
     console.change(SICK)
@@ -58,7 +58,7 @@ def test_what_is_read_aloud_is_true_then_and_so_is_the_recovery(console: Served,
     assert window.tell("heard.at(-1)") == "Cluster is healthy"
 
 
-def test_a_page_that_follows_an_order_keeps_the_focus(console: Served, window: Window, monkeypatch) -> None:
+def test_job_updates_preserve_focus(console: Served, window: Window, monkeypatch) -> None:
     may_end = threading.Event()
     monkeypatch.setattr("console.actions.carrying_out.wait_until_idle", lambda *_: may_end.wait(600))
     window.open(f"{console.address}/act?action=resource.unmanage&name=web")
@@ -82,7 +82,7 @@ def test_sixteen_nodes_with_long_names_fit_on_a_screen_and_rows_are_low(console:
     assert window.tell("document.querySelector('main tbody tr').offsetHeight") <= 34
 
 
-def test_rows_stay_in_their_places_under_a_hand(console: Served, window: Window) -> None:
+def test_rows_do_not_move_while_focused(console: Served, window: Window) -> None:
     rows = "[...document.querySelectorAll('main tbody th a')].map((each) => each.textContent).join()"
     window.open(f"{console.address}/resources")
     window.wait_until(f"{rows} === 'power,web,job'")
@@ -98,14 +98,14 @@ def test_rows_stay_in_their_places_under_a_hand(console: Served, window: Window)
     window.wait_until(f"{rows} === 'power,web,job'")  # nobody is there any more
 
 
-def test_what_was_opened_stays_open(console: Served, window: Window) -> None:
+def test_expanded_sections_stay_open(console: Served, window: Window) -> None:
     window.tell("document.querySelector('details.well').open = true")
     console.change(SICK)
     window.wait_for("web is not running")
     assert window.tell("document.querySelector('details.well').open")
 
 
-def test_a_button_stays_under_the_finger(console: Served, window: Window) -> None:
+def test_a_focused_button_keeps_its_position(console: Served, window: Window) -> None:
     place = "document.querySelector('main [data-key=cluster] [data-key=n2] a').getBoundingClientRect().top"
     window.resize(PHONE, 600)
     window.point_at("n2 online")
@@ -115,7 +115,7 @@ def test_a_button_stays_under_the_finger(console: Served, window: Window) -> Non
     assert abs(window.tell(place) - before) < 2
 
 
-def test_a_hidden_page_ends_its_stream_and_tells_by_its_title(console: Served, window: Window) -> None:
+def test_a_hidden_tab_closes_its_stream_and_updates_its_title(console: Served, window: Window) -> None:
     sight = console.sight()
     window.wait_until("document.readyState === 'complete'")
     beside = window.tab()
@@ -133,7 +133,7 @@ def test_a_hidden_page_ends_its_stream_and_tells_by_its_title(console: Served, w
         pass
 
 
-def test_others_are_seen_at_work(console: Served, window: Window) -> None:
+def test_other_users_changes_appear_as_notifications(console: Served, window: Window) -> None:
     role = '<nvpair id="web-m-target-role" name="target-role" value="Stopped"/>'
     web = '<primitive id="web" class="ocf" provider="heartbeat" type="Dummy"'
     console.changed_by(
@@ -144,7 +144,7 @@ def test_others_are_seen_at_work(console: Served, window: Window) -> None:
     window.wait_until("!document.getElementById('news').children.length")
 
 
-def test_the_page_does_not_grow_while_much_happens(console: Served, window: Window) -> None:
+def test_live_updates_do_not_leak_dom_nodes(console: Served, window: Window) -> None:
     def nodes() -> float:
         found = window.holds()
         return found["Nodes"] + found["JSEventListeners"]
@@ -160,7 +160,7 @@ def test_the_page_does_not_grow_while_much_happens(console: Served, window: Wind
     assert nodes() < before * 1.2
 
 
-def test_a_thousand_resources_are_few_bytes_and_one_is_soon_found(console: Served, window: Window) -> None:
+def test_a_thousand_resources_load_compactly_and_are_searchable(console: Served, window: Window) -> None:
     console.change(mixed(16, 1000, "lost", fencing=True))
     window.wait_for("node16")
     window.open(f"{console.address}/")

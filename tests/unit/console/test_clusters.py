@@ -1,4 +1,4 @@
-"""Other clusters as a list of headlines: here the console asks itself, by a token."""
+"""The list of other clusters, tested with a console that queries itself by token."""
 
 import asyncio
 import socket
@@ -13,7 +13,7 @@ from tests.unit.console.test_emergencies import Person
 from tests.unit.console.test_peers import make_authority, served
 
 
-def test_each_is_told_by_the_node_that_answers_or_why_none_does(tmp_path: Path) -> None:
+def test_each_cluster_shows_its_health_or_a_connection_error(tmp_path: Path) -> None:
     make_authority(tmp_path)
 
     async def play() -> None:
@@ -50,7 +50,7 @@ def test_each_is_told_by_the_node_that_answers_or_why_none_does(tmp_path: Path) 
         ("mail https://n1:7630 swordfish clusters", "expected a PEM certificate"),
     ],
 )
-def test_a_wrong_line_is_named_without_its_token(tmp_path: Path, line: str, told: str) -> None:
+def test_syntax_errors_do_not_reveal_the_token(tmp_path: Path, line: str, told: str) -> None:
     (tmp_path / "clusters").write_text(f"\n{line}\n")
     with pytest.raises(ValueError, match=f"clusters:2: .*{told}") as refused:
         other_clusters(tmp_path / "clusters")

@@ -50,7 +50,7 @@ def test_files_shadow_copies_and_reports_are_served(tmp_path: Path) -> None:
             assert says in first_page(address)
 
 
-def test_what_is_no_document_is_refused_at_once(tmp_path: Path) -> None:
+def test_an_invalid_source_is_rejected_at_startup(tmp_path: Path) -> None:
     (tmp_path / "notes.txt").write_text("buy milk")
     for name, says in (("notes.txt", "notes.txt"), ("gone.xml", "there is no file or report gone.xml")):
         done = subprocess.run(

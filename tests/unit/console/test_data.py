@@ -1,4 +1,4 @@
-"""The same answers for programs."""
+"""The read-only JSON API and Prometheus metrics."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def test_each_answer_is_json_without_secrets(tmp_path: Path) -> None:
         assert SECRET not in answer.text
 
 
-def test_errors_are_values_too(tmp_path: Path) -> None:
+def test_errors_are_json(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     missing = browser.get("/api/v1/nodes/n9")
     assert missing.headers["content-type"] == "application/problem+json"
@@ -39,7 +39,7 @@ def test_errors_are_values_too(tmp_path: Path) -> None:
     assert "expected text, state, node, tag, after" in browser.get("/api/v1/resources?stat=wrong").json()["title"]
 
 
-def test_prometheus_gets_the_figures_by_the_names_that_dashboards_know(tmp_path: Path) -> None:
+def test_metrics_use_ha_cluster_exporter_names(tmp_path: Path) -> None:
     written = SICK.replace("<cib ", '<cib cib-last-written="Thu Jan  1 00:00:05 1970" ')
     answer = Browser(tmp_path / "cib.xml", written).get("/metrics")
     assert answer.headers["content-type"].startswith("text/plain; version=0.0.4")

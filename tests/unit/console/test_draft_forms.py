@@ -1,4 +1,4 @@
-"""Forms lose nothing: what is opened and saved as it is stays as it is, in the configurations of many clusters."""
+"""Saving an unchanged form preserves the object, across many real configurations."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def known(agent: AgentSpec):
 
 
 @pytest.mark.parametrize("path", CASES, ids=lambda path: path.stem)
-def test_what_is_saved_as_it_was_shown_stays(path: Path) -> None:
+def test_saving_an_unchanged_form_changes_nothing(path: Path) -> None:
     copy = WorkingCopy.from_bytes(path.read_bytes())
     before = to_canonical(copy.cib)
     for element in copy.objects():

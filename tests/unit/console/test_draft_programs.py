@@ -1,4 +1,4 @@
-"""The configuration and drafts for programs: the same that pages do, as JSON, lines and XML."""
+"""The REST API for the configuration and drafts, in JSON, crm syntax and XML."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def program(tmp_path: Path) -> Program:
     return Program(tmp_path / "cib.xml")
 
 
-def test_the_configuration_comes_as_asked_for_and_without_secrets(program: Program) -> None:
+def test_configuration_formats_are_negotiated_and_mask_secrets(program: Program) -> None:
     found = program.asks("GET", "configuration")
     assert program.etag == '"0.5"'
     assert [each["id"] for each in found["objects"] if each["kind"] == "primitive"] == ["job", "power", "web"]
@@ -56,7 +56,7 @@ def test_the_configuration_comes_as_asked_for_and_without_secrets(program: Progr
     assert "did you mean 'web'?" in program.asks("GET", "configuration/wbe", status=404)["title"]
 
 
-def test_agents_and_wizards_are_told(program: Program) -> None:
+def test_agents_and_wizards_are_listed(program: Program) -> None:
     assert "IPaddr2" in program.asks("GET", "agents")["agents"]
     agent = program.asks("GET", "agents/ocf:heartbeat:IPaddr2")
     assert agent["parameters"][0]["name"] == "ip"
@@ -66,7 +66,7 @@ def test_agents_and_wizards_are_told(program: Program) -> None:
     program.asks("GET", "wizards/nonesuch", status=404)
 
 
-def test_a_draft_is_made_changed_looked_at_and_applied_once(program: Program) -> None:
+def test_a_draft_is_created_edited_previewed_and_applied_once(program: Program) -> None:
     line = "primitive vip IPaddr2 params ip=192.0.2.7"
     draft = program.asks("POST", "drafts", line, 201, idempotency_key="1")
     assert program.asks("POST", "drafts", line, 201, idempotency_key="1")["id"] == draft["id"]
@@ -110,7 +110,7 @@ def test_a_draft_is_made_changed_looked_at_and_applied_once(program: Program) ->
         ("GET", "effects", "", "", 400, "does not differ"),
     ],
 )
-def test_what_can_not_be_done_is_refused_and_changes_nothing(
+def test_invalid_requests_change_nothing(
     program: Program, method: str, address: str, content: str, kind: str, status: int, says: str
 ) -> None:
     here = f"drafts/{program.asks('POST', 'drafts', status=201)['id']}"
@@ -119,7 +119,7 @@ def test_what_can_not_be_done_is_refused_and_changes_nothing(
     assert program.asks("GET", here)["names"] == []
 
 
-def test_what_the_cluster_would_refuse_is_named_with_its_object(program: Program) -> None:
+def test_validation_errors_name_their_object(program: Program) -> None:
     draft = program.asks("POST", "drafts", "order first web nobody", 201)
     here = f"drafts/{draft['id']}"
     errors = [each for each in program.asks("GET", f"{here}/problems")["problems"] if each["severity"] == "error"]
@@ -127,6 +127,6 @@ def test_what_the_cluster_would_refuse_is_named_with_its_object(program: Program
     assert "refers to 'nobody', which does not exist" in program.asks("GET", f"{here}/effects", status=422)["detail"]
 
 
-def test_a_foreign_page_changes_nothing(program: Program) -> None:
+def test_cross_origin_writes_are_rejected(program: Program) -> None:
     for method, address in (("POST", "drafts"), ("PUT", "drafts/x/objects/web"), ("DELETE", "drafts/x")):
         program.asks(method, address, "primitive x Dummy", 403, origin="https://shop.example")

@@ -1,4 +1,4 @@
-"""Changing the configuration by forms, lines and XML: several changes as one, tried and looked at before they hold."""
+"""Editing the configuration in drafts, through forms, crm syntax and XML."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def test_one_value_of_a_resource_is_changed_in_three_steps(editor: Editor) -> No
     assert editor.follows("web").startswith("Applied This draft has been applied.")
 
 
-def test_what_was_applied_is_taken_back(editor: Editor) -> None:
+def test_an_applied_draft_can_be_undone(editor: Editor) -> None:
     editor.opens("/drafts/new?object=web")
     editor.presses(SEE, meta__priority="7")
     editor.presses(APPLY)
@@ -63,14 +63,14 @@ def test_a_draft_has_several_changes_which_are_undone_one_by_one(editor: Editor)
     assert "fail" not in editor.opens("/resources/vip")
 
 
-def test_what_was_thrown_away_can_be_had_back(editor: Editor) -> None:
+def test_a_discarded_draft_can_be_restored(editor: Editor) -> None:
     editor.opens("/drafts/new?object=web")
     draft = editor.presses(SEE, meta__priority="7")
     assert "The draft of web was discarded." in editor.presses("Discard draft")
     assert editor.presses("Restore") == draft
 
 
-def test_nobody_has_more_drafts_than_he_can_look_after(editor: Editor) -> None:
+def test_drafts_per_user_are_limited(editor: Editor) -> None:
     for number in range(OF_EACH_MAX):
         editor.opens("/drafts/new?object=web")
         editor.presses(SEE, meta__priority=str(number + 1))
@@ -80,7 +80,7 @@ def test_nobody_has_more_drafts_than_he_can_look_after(editor: Editor) -> None:
     assert editor.fields(SEE)["meta.priority"] == "99"
 
 
-def test_a_value_that_can_not_be_right_keeps_all_that_was_typed(editor: Editor) -> None:
+def test_validation_errors_preserve_input(editor: Editor) -> None:
     editor.opens("/drafts/new?object=web")
     told = editor.presses(SEE, meta__priority="much", meta__failure_timeout="", params__fake="typed")
     assert editor.status == 422
@@ -122,7 +122,7 @@ def test_a_value_that_can_not_be_right_keeps_all_that_was_typed(editor: Editor) 
         ("object=n1", {"attributes.standby": "on"}, "node 1: n1 attributes standby=on"),
     ],
 )
-def test_a_form_makes_what_its_line_makes(
+def test_a_form_matches_the_equivalent_crm_command(
     tmp_path: Path, editor: Editor, address: str, typed: dict[str, str], line: str
 ) -> None:
     editor.opens(f"/drafts/new?{address}")
@@ -149,7 +149,7 @@ def test_form_lines_and_xml_are_the_same_object(editor: Editor) -> None:
     assert editor.path.read_text() == WELL
 
 
-def test_what_a_form_can_not_show_stays(editor: Editor) -> None:
+def test_settings_without_a_field_are_preserved(editor: Editor) -> None:
     line = "primitive web Dummy params rule #uname eq n1 fake=one params fake=two op monitor interval=9 on-fail=block"
     run(editor.path, "configure", "delete web", line, "commit", force=True)
     editor.opens("/drafts/new?object=web")
@@ -161,7 +161,7 @@ def test_what_a_form_can_not_show_stays(editor: Editor) -> None:
 
 
 @pytest.mark.parametrize("line", ["tag t web job", "fencing_topology power", "alert a /bin/true", "role r read cib"])
-def test_what_has_no_form_is_changed_as_lines(editor: Editor, line: str) -> None:
+def test_objects_without_a_form_are_edited_as_text(editor: Editor, line: str) -> None:
     editor.opens("/drafts/new?kind=text")
     editor.presses(SEE, text=line)
     editor.follows("Edit")
@@ -170,7 +170,7 @@ def test_what_has_no_form_is_changed_as_lines(editor: Editor, line: str) -> None
     assert editor.presses(APPLY if APPLY in editor.buttons() else SEE)
 
 
-def test_the_whole_configuration_is_changed_as_lines(editor: Editor) -> None:
+def test_the_whole_configuration_is_edited_as_text(editor: Editor) -> None:
     editor.opens("/drafts/new?kind=all")
     text = editor.fields(SEE)["text"]
     assert "stonith-enabled=true" in text
@@ -182,7 +182,7 @@ def test_the_whole_configuration_is_changed_as_lines(editor: Editor) -> None:
     assert f'value="{SECRET}"' in editor.path.read_text()
 
 
-def test_faulty_lines_are_named_and_stay(editor: Editor) -> None:
+def test_syntax_errors_are_reported_and_preserve_input(editor: Editor) -> None:
     editor.opens("/drafts/new?object=web&view=text")
     told = editor.presses(SEE, text="primitive web Dummy params\nprimitve other Dummy")
     assert editor.status == 422
@@ -205,13 +205,13 @@ def test_faulty_lines_are_named_and_stay(editor: Editor) -> None:
         ("text", "commit", "is a command, not an object"),
     ],
 )
-def test_what_no_configuration_can_have_is_refused(editor: Editor, view: str, text: str, says: str) -> None:
+def test_invalid_objects_are_rejected(editor: Editor, view: str, text: str, says: str) -> None:
     editor.opens(f"/drafts/new?object=web&view={view}")
     assert says in editor.presses(SEE, text=text)
     assert editor.status == 422
 
 
-def test_secrets_are_masks_and_masks_are_secrets(editor: Editor) -> None:
+def test_masked_secrets_survive_editing(editor: Editor) -> None:
     for view in ("form", "text", "xml"):
         editor.opens(f"/drafts/new?object=power&view={view}")
         assert SECRET not in editor.page
@@ -227,7 +227,7 @@ def test_secrets_are_masks_and_masks_are_secrets(editor: Editor) -> None:
         editor.path.write_text(WELL)
 
 
-def test_a_secret_that_changes_is_told_but_not_shown(editor: Editor) -> None:
+def test_a_changed_secret_is_masked_in_the_diff(editor: Editor) -> None:
     editor.opens("/drafts/new?object=power")
     told = editor.presses(SEE, params__password="another-secret")
     assert '- params password="******"' in told
@@ -237,7 +237,7 @@ def test_a_secret_that_changes_is_told_but_not_shown(editor: Editor) -> None:
     assert 'value="another-secret"' in editor.path.read_text()
 
 
-def test_a_draft_comes_back_from_what_the_browser_has_kept(tmp_path: Path, editor: Editor) -> None:
+def test_a_draft_is_restored_from_its_browser_backup(tmp_path: Path, editor: Editor) -> None:
     editor.opens("/drafts/new?object=power")
     editor.presses(SEE, params__password="another-secret", params__pcmk_host_list="n1")
     kept = re.search(r'data-kept="([^"]*)"', editor.page)
@@ -255,7 +255,7 @@ def test_a_draft_comes_back_from_what_the_browser_has_kept(tmp_path: Path, edito
     assert 'value="typed-again"' in other.path.read_text()
 
 
-def test_texts_of_others_stay_texts(tmp_path: Path) -> None:
+def test_hostile_text_is_escaped(tmp_path: Path) -> None:
     document = WELL.replace('value="shop"', f"value={quoteattr(HOSTILE_TEXT)}").replace('id="job-last"', 'id="a.b"')
     editor = Editor(tmp_path / "cib.xml", document)
     for address in ("/drafts", "/drafts/new?kind=property", "/drafts/new?kind=property&view=text", "/wizards"):
@@ -277,19 +277,19 @@ def test_texts_of_others_stay_texts(tmp_path: Path) -> None:
         ("/wizards/apahce", 404, "did you mean 'apache'?"),
     ],
 )
-def test_what_there_is_not_is_named(editor: Editor, address: str, status: int, says: str) -> None:
+def test_unknown_names_are_reported(editor: Editor, address: str, status: int, says: str) -> None:
     answer = editor.browser.get(address)
     assert (answer.status_code, says in unescape(answer.text)) == (status, True), answer.text
 
 
-def test_a_unit_of_systemd_is_not_asked_for_parameters(editor: Editor) -> None:
+def test_a_systemd_unit_has_no_parameter_fields(editor: Editor) -> None:
     told = editor.opens("/drafts/new?kind=primitive&agent=systemd:postfix@mail")
     assert "Parameters" not in told
     assert editor.fields(SEE)["id"] == "postfix-mail"
     assert "+primitive postfix-mail systemd:postfix@mail" in editor.presses(SEE)
 
 
-def test_an_agent_that_nobody_knows_has_plain_fields(editor: Editor) -> None:
+def test_an_unknown_agent_has_generic_fields(editor: Editor) -> None:
     editor.opens("/drafts/new?kind=primitive&agent=ocf:nobody:Unknown")
     told = editor.presses(SEE, id="new", **{"params+0.name": "size", "params+0.value": "5"})
     assert "+ params size=5" in told

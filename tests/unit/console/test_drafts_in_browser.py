@@ -1,4 +1,4 @@
-"""What scripts add to forms and drafts: nothing that somebody has typed gets lost, and no secret is kept."""
+"""The browser backs up form input and drafts, but never secrets."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def pressed(text: str) -> str:
     return f"[...document.querySelectorAll('button')].find((each) => each.textContent.startsWith('{text}')).click()"
 
 
-def test_what_is_typed_and_drafts_outlive_changes_logins_and_the_server(console: Served, window: Window) -> None:
+def test_input_and_drafts_survive_updates_logins_and_restarts(console: Served, window: Window) -> None:
     window.open(f"{console.address}/drafts/new?object=power")
     window.wait_for("Edit power")
     window.wait_until(READY)
@@ -70,7 +70,7 @@ def test_what_is_typed_and_drafts_outlive_changes_logins_and_the_server(console:
     window.complaints[:] = [each for each in window.complaints if not any(text in each for text in expected)]
 
 
-def test_what_one_has_typed_is_not_the_next_ones(console: Served, window: Window) -> None:
+def test_saved_input_is_private_to_its_user(console: Served, window: Window) -> None:
     def types_and(leaves: str) -> None:
         window.open(f"{console.address}/drafts/new?object=web")
         window.wait_for("Edit web")

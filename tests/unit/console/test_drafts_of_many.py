@@ -1,4 +1,4 @@
-"""Several people change one configuration: everybody's change stays, and what contradicts is decided by a person."""
+"""Concurrent configuration changes are merged, and the user resolves conflicts."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def shown(editor: Editor) -> str:
     return run(editor.path, "configure show").out
 
 
-def test_changes_of_others_stay(editor: Editor) -> None:
+def test_other_users_changes_are_preserved(editor: Editor) -> None:
     told = somebody_else(editor, "primitive other Dummy", "property o: cluster-name=new")
     assert "other" not in told
     editor.presses(APPLY)
@@ -44,7 +44,7 @@ def test_changes_of_others_stay(editor: Editor) -> None:
     assert all(part in text for part in ("priority=7", "primitive other", "cluster-name=new")), text
 
 
-def test_another_value_of_the_same_resource_stays_too(editor: Editor) -> None:
+def test_different_attributes_of_a_resource_are_merged(editor: Editor) -> None:
     somebody_else(editor, "rsc_defaults d: priority=1", "delete job-last", "location l web 5: n1")
     run(editor.path, "resource meta web set is-managed false")
     assert "Conflict" not in editor.opens(editor.address)
@@ -54,7 +54,7 @@ def test_another_value_of_the_same_resource_stays_too(editor: Editor) -> None:
 
 
 @pytest.mark.parametrize(("button", "result"), [("Keep theirs", "priority=3"), ("Keep yours", "priority=7")])
-def test_what_contradicts_is_decided_before_it_is_applied(editor: Editor, button: str, result: str) -> None:
+def test_conflicts_must_be_resolved_before_applying(editor: Editor, button: str, result: str) -> None:
     run(editor.path, "resource meta web set priority 3")
     editor.opens("/drafts/new?object=job")
     draft = editor.follows("continue in that draft")
@@ -74,7 +74,7 @@ def test_what_contradicts_is_decided_before_it_is_applied(editor: Editor, button
 
 
 @pytest.mark.parametrize(("button", "port"), [("Keep theirs", "5434"), ("Keep yours", "5433")])
-def test_a_conflict_in_a_group_is_about_what_both_changed(editor: Editor, button: str, port: str) -> None:
+def test_a_group_conflict_covers_only_values_changed_by_both(editor: Editor, button: str, port: str) -> None:
     somebody_else(
         editor, *(f"primitive {each}" for each in ("db Dummy fake=5432", "www Dummy fake=old", "ip Dummy fake=1"))
     )
@@ -92,7 +92,7 @@ def test_a_conflict_in_a_group_is_about_what_both_changed(editor: Editor, button
     assert sorted(re.findall(r"fake=(\w+)", shown(editor))) == ["2", port, "new"]
 
 
-def test_what_contradicts_can_be_made_one_of_both(editor: Editor) -> None:
+def test_a_conflict_can_be_merged_manually(editor: Editor) -> None:
     run(editor.path, "resource meta web set priority 3")
     editor.opens(editor.address)
     editor.follows("Merge manually")
@@ -102,7 +102,7 @@ def test_what_contradicts_can_be_made_one_of_both(editor: Editor) -> None:
     assert "priority=5" in shown(editor)
 
 
-def test_who_undoes_a_step_takes_back_nothing_of_others(editor: Editor) -> None:
+def test_undo_preserves_other_users_changes(editor: Editor) -> None:
     editor.follows("Add more changes")
     editor.follows("job")
     editor.presses(SEE, meta__priority="9")
@@ -114,7 +114,7 @@ def test_who_undoes_a_step_takes_back_nothing_of_others(editor: Editor) -> None:
     assert "priority=9" not in shown(editor)
 
 
-def test_who_goes_on_after_applying_has_nothing_to_decide_about_what_came_later(editor: Editor) -> None:
+def test_an_applied_draft_does_not_conflict_with_later_changes(editor: Editor) -> None:
     draft = editor.address
     editor.presses(APPLY)
     run(editor.path, "resource meta web set priority 3")
@@ -129,20 +129,20 @@ def test_who_goes_on_after_applying_has_nothing_to_decide_about_what_came_later(
     assert "priority=9" in shown(editor)
 
 
-def test_a_resource_that_is_gone_meanwhile_is_asked_about(editor: Editor) -> None:
+def test_a_concurrent_deletion_is_a_conflict(editor: Editor) -> None:
     told = somebody_else(editor, "delete web")
     assert "Lines with + are yours. +primitive web Dummy" in told
     assert "This draft changes nothing" in editor.presses("Keep theirs")
 
 
-def test_a_commit_between_the_last_look_and_the_press_is_not_overwritten(editor: Editor) -> None:
+def test_a_commit_after_the_preview_is_not_overwritten(editor: Editor) -> None:
     run(editor.path, "resource meta web set priority 3")
     told = editor.presses(APPLY)
     assert "another user has changed primitive web: resolve the conflict in the draft" in told.lower()
     assert "priority=3" in shown(editor)
 
 
-def test_nobody_applies_what_he_was_not_shown(editor: Editor) -> None:
+def test_a_draft_changed_after_its_preview_is_rejected(editor: Editor) -> None:
     shown_first, draft = editor.page, editor.address
     editor.opens(f"{draft}/edit?object=web")
     editor.presses(SEE, meta__priority="8")
@@ -161,7 +161,7 @@ def test_pressing_twice_applies_once_and_saves_once(editor: Editor) -> None:
     assert f' epoch="{epoch}"' in editor.path.read_text()
 
 
-def test_who_else_has_a_draft_with_an_object_is_told_and_nothing_more(tmp_path: Path) -> None:
+def test_overlapping_drafts_reveal_only_the_other_user_name(tmp_path: Path) -> None:
     async def drafts(browser: httpx2.AsyncClient, user: str, line: str) -> dict:
         await browser.post("/login", data={"user": user, "password": user, "to": "/"}, headers={"origin": HOST})
         answer = await browser.post("/api/v1/drafts", content=line, headers={"origin": HOST})

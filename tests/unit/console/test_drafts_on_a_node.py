@@ -1,4 +1,4 @@
-"""Drafts that a real node applies, for users whose access lists differ."""
+"""A real node enforces ACLs when it applies a draft."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ async def changes(browser: httpx2.AsyncClient, address: str, **typed: str) -> st
     return words((await presses(browser, draft, "Apply")).text)
 
 
-def test_who_applies_a_draft_can_do_no_more_than_his_list_says(tmp_path: Path) -> None:
+def test_applying_a_draft_respects_the_acl(tmp_path: Path) -> None:
     node = Node(tmp_path / "node")
 
     async def play() -> None:

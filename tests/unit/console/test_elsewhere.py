@@ -1,4 +1,4 @@
-"""A node that has lost its cluster shows what another one knows."""
+"""A console whose controller is down shows the status from another node."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Other(Peers):
         return await asyncio.to_thread(lambda: self.browser.get(path).content)
 
 
-def test_what_another_node_sees_is_told_with_its_name_and_followed(
+def test_peer_status_names_its_source_and_updates_live(
     console: Served, window: Window, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("console.web.stream.TICK_S", 0.1)

@@ -1,4 +1,4 @@
-"""At night: a node is lost, something has to be done at once, and a mistake costs data."""
+"""Safeguards for urgent and dangerous actions, such as fencing and manual confirmation."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def at_night(
     asyncio.run(night())
 
 
-def test_who_says_that_a_node_is_off_has_read_what_a_mistake_does(
+def test_manual_confirmation_warns_and_requires_the_node_name(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     async def play(here: House, person: Person) -> None:
@@ -83,7 +83,7 @@ def test_who_says_that_a_node_is_off_has_read_what_a_mistake_does(
     assert all('command="crm node clearstate n2" action=node.confirm-off' in line for line in lines)
 
 
-def test_a_node_is_fenced_by_its_typed_name(tmp_path: Path) -> None:
+def test_fencing_requires_the_node_name(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         told = await person.opens("/act?action=node.fence&name=n2")
         assert (
@@ -96,7 +96,7 @@ def test_a_node_is_fenced_by_its_typed_name(tmp_path: Path) -> None:
     at_night(tmp_path, WELL, play)
 
 
-def test_a_node_that_is_heard_is_not_off(tmp_path: Path) -> None:
+def test_an_online_node_cannot_be_confirmed_as_off(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         assert "Cannot confirm n2 as down: it is still online" in await person.opens(
             "/act?action=node.confirm-off&name=n2"
@@ -105,7 +105,7 @@ def test_a_node_that_is_heard_is_not_off(tmp_path: Path) -> None:
     at_night(tmp_path, WELL, play)
 
 
-def test_nobody_who_has_to_act_waits_for_a_simulation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_slow_preview_can_be_skipped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("console.actions.order_queue.preview", lambda *given: time.sleep(100))
     monkeypatch.setattr("console.web.acting.PATIENCE_S", 0.1)
 
@@ -128,7 +128,7 @@ def test_nobody_who_has_to_act_waits_for_a_simulation(tmp_path: Path, monkeypatc
     at_night(tmp_path, WELL, play)
 
 
-def test_what_does_damage_needs_a_login_of_these_minutes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_dangerous_actions_require_a_recent_login(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     async def play(here: House, person: Person) -> None:
         await person.opens("/act?action=node.fence&name=n2")
         shown = person.page
@@ -145,9 +145,7 @@ def test_what_does_damage_needs_a_login_of_these_minutes(tmp_path: Path, monkeyp
     at_night(tmp_path, WELL, play)
 
 
-def test_who_can_not_be_heard_to_the_end_is_not_told_that_it_failed(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_lost_connection_gives_an_unknown_result(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(deeds, "settle", Controller.hang_up)
 
     async def play(here: House, person: Person) -> None:
@@ -159,7 +157,7 @@ def test_who_can_not_be_heard_to_the_end_is_not_told_that_it_failed(
     at_night(tmp_path, WELL, play)
 
 
-def test_what_others_change_meanwhile_is_shown_before_anything_is_done(tmp_path: Path) -> None:
+def test_concurrent_changes_require_a_new_confirmation(tmp_path: Path) -> None:
     apart = WELL.replace('first="web" then="job"', 'first="power" then="job"')
 
     async def play(here: House, person: Person) -> None:
@@ -186,7 +184,7 @@ def test_what_others_change_meanwhile_is_shown_before_anything_is_done(tmp_path:
     at_night(tmp_path, apart, play)
 
 
-def test_what_removes_a_service_that_runs_needs_its_name_whatever_the_order_is_called(tmp_path: Path) -> None:
+def test_removing_a_running_service_in_a_draft_requires_its_name(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         draft = (await person.browser.post("/api/v1/drafts", headers=FROM_HERE)).headers["location"]
         await person.browser.delete(f"{draft}/objects/web", headers=FROM_HERE)
@@ -212,7 +210,7 @@ def test_a_removal_promises_no_stop_that_the_cluster_would_not_make(tmp_path: Pa
     at_night(tmp_path, WELL.replace("</cluster_property_set>", kept, 1), play)
 
 
-def test_who_fences_the_node_that_answers_him_or_one_out_of_reach_knows_it_before(tmp_path: Path) -> None:
+def test_fencing_the_local_or_an_unfenceable_node_warns(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         assert "This console runs on n1" in await person.opens("/act?action=node.fence&name=n1")
         told = await person.opens("/act?action=node.fence&name=n2")

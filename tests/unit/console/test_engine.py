@@ -1,4 +1,4 @@
-"""The thread that makes pages does not keep what nobody sees any more."""
+"""The page thread collects cyclic garbage."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Circle:
         self.itself = self
 
 
-def test_it_tidies_up_once_the_process_has_grown(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_garbage_is_collected_after_memory_grows(monkeypatch: pytest.MonkeyPatch) -> None:
     sizes = iter((100, 100, SLACK + 200, 100, 100))
     monkeypatch.setattr("sys.getallocatedblocks", lambda: next(sizes))
 

@@ -1,4 +1,4 @@
-"""The mark before each fencing of the history."""
+"""Status symbols in the fencing history."""
 
 import re
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The first page: headline, findings, services, nodes, incidents; and of a large cluster no more than that is read."""
+"""The Status page: headline, findings, services, nodes, incidents and lazy loading of large clusters."""
 
 import asyncio
 import re
@@ -61,7 +61,7 @@ def headline(page: str) -> tuple[str, str]:
     ],
     ids=["well", "sick", "mended", "lost", "patched"],
 )
-def test_red_is_for_what_nobody_is_at_work_on(tmp_path: Path, document, tone, sentence, chip) -> None:
+def test_the_headline_is_red_only_without_automatic_recovery(tmp_path: Path, document, tone, sentence, chip) -> None:
     page = Browser(tmp_path / "cib.xml", document).get("/").text
     assert headline(page)[0] == tone
     assert headline(page)[1].startswith(sentence)
@@ -69,7 +69,7 @@ def test_red_is_for_what_nobody_is_at_work_on(tmp_path: Path, document, tone, se
     assert "Stop all resources" not in page
 
 
-def test_a_fencing_that_fails_makes_it_red_and_leads_there(tmp_path: Path) -> None:
+def test_failed_fencing_is_critical_and_links_to_the_attempts(tmp_path: Path) -> None:
     now = int(time.time())
 
     async def play(here: House, person: Person) -> None:
@@ -86,7 +86,7 @@ def test_a_fencing_that_fails_makes_it_red_and_leads_there(tmp_path: Path) -> No
     )
 
 
-def test_of_many_services_those_are_shown_that_are_not_well(tmp_path: Path) -> None:
+def test_healthy_services_are_collapsed_in_a_large_cluster(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", mixed(4, 120, "idle", fencing=True))
     assert re.search(r"Services \d+ running Nodes", words(browser.get("/").text))
     listed = browser.get("/resources").text
@@ -97,7 +97,7 @@ def test_of_many_services_those_are_shown_that_are_not_well(tmp_path: Path) -> N
     assert browser.get("/resources?sort=size").status_code == 400
 
 
-def test_incidents_are_on_it_and_have_pages(tmp_path: Path, monkeypatch) -> None:
+def test_incidents_have_a_headline_and_a_timeline(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr("console.cluster_feed.TICK_S", 0.05)
     at = int(time.time() - 3600) * 1000
     steps = [Step(at, "n2 lost (no answer on any link)"), Step(at + 1000, "n2 fenced")]
@@ -155,18 +155,18 @@ def test_a_large_cluster_is_read_only_when_another_page_is_opened(tmp_path: Path
         (advise("Restart", "heartbeat restart", on="n1"), "Restart. Run this command on n1.", "heartbeat restart"),
     ],
 )  # fmt: skip
-def test_no_sentence_runs_through_a_button_or_a_command(tmp_path: Path, given, sentence, command) -> None:
+def test_remedies_separate_the_instruction_from_the_command(tmp_path: Path, given, sentence, command) -> None:
     (tmp_path / "cib.xml").write_text(WELL)
     found = way(Watcher(FileOrigin(tmp_path / "cib.xml", "a file")).picture(), given)
     assert (found.sentence, found.command) == (sentence, command)
 
 
-def test_ids_keep_their_letters() -> None:
+def test_capitalisation_preserves_ids() -> None:
     clauses = ("shop-web can't run", "mail can't run", "node n1 is off")
     assert [begun(each, {"mail"}) for each in clauses] == ["shop-web can't run", "mail can't run", "Node n1 is off"]
 
 
-def test_a_node_has_its_daemons_and_utilization_and_constraints_a_table(tmp_path: Path) -> None:
+def test_daemons_utilization_and_constraints_are_listed(tmp_path: Path) -> None:
     def has(name: str, amount: int) -> str:
         return f'<utilization id="u-{name}"><nvpair id="u-{name}-1" name="cpu" value="{amount}"/></utilization>'
 
@@ -182,7 +182,7 @@ def test_a_node_has_its_daemons_and_utilization_and_constraints_a_table(tmp_path
     assert browser.get("/api/v1/constraints?text=power").json() == {"constraints": [], "total": 0}
 
 
-def test_what_if_names_what_is_disturbed_elsewhere(tmp_path: Path) -> None:
+def test_simulation_reports_interruptions_on_unaffected_nodes(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", mixed(4, 40, "idle", fencing=True).replace("resource-stickiness", "other"))
     asked = {"steps": [{"kind": "node", "name": "node1", "becomes": "lost"}]}
     found = browser.post("/api/v1/what-if", json=asked, headers={"sec-fetch-site": "same-origin"}).json()

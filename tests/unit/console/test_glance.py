@@ -1,4 +1,4 @@
-"""The first page is made of less than the whole status, and says the same."""
+"""The status summary agrees with the full status."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def picture_of(path: Path, document: str) -> Picture:
 
 
 @pytest.mark.parametrize("name", DOCUMENTS)
-def test_a_glance_says_what_the_whole_status_says(tmp_path: Path, name: str) -> None:
+def test_the_summary_matches_the_full_status(tmp_path: Path, name: str) -> None:
     picture, other = (picture_of(tmp_path / "cib.xml", DOCUMENTS[name]) for _ in range(2))
     glance, whole = picture.glance, other.status
     whole.services = other.glance.services
@@ -53,14 +53,14 @@ def test_a_glance_says_what_the_whole_status_says(tmp_path: Path, name: str) -> 
     assert told == nodes(picture)
 
 
-def test_what_is_decided_does_not_depend_on_who_looked_before(tmp_path: Path) -> None:
+def test_plans_do_not_depend_on_earlier_queries(tmp_path: Path) -> None:
     looked, fresh = (picture_of(tmp_path / "cib.xml", DOCUMENTS["lost"]) for _ in range(2))
     assert looked.glance.nodes
     assert looked.plans == fresh.plans != []
 
 
 @pytest.mark.parametrize("situation", ["idle", "lost"])
-def test_what_is_decided_by_parts_is_what_is_decided_as_a_whole(tmp_path: Path, situation: Situation) -> None:
+def test_incremental_and_full_scheduling_agree(tmp_path: Path, situation: Situation) -> None:
     document = mixed(3, 20, situation, fencing=True)
     followed = FollowedDocument(document.encode(), zone_here())
     path = "/cib/status/node_state[@id='1']"

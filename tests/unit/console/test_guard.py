@@ -1,4 +1,4 @@
-"""Who is let in, and what every answer carries."""
+"""Authentication, host checks and security headers of the single-user console."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def visitor(tmp_path_factory: pytest.TempPathFactory) -> Browser:
     return Browser(tmp_path_factory.mktemp("console") / "cib.xml", WELL)
 
 
-def test_a_word_lets_in_one_browser_once(tmp_path: Path) -> None:
+def test_a_login_code_works_once(tmp_path: Path) -> None:
     visitor = Browser(tmp_path / "cib.xml", WELL, enters=False)
     first = visitor.words[-1]
     assert visitor.get("/").status_code == 403
@@ -30,14 +30,14 @@ def test_a_word_lets_in_one_browser_once(tmp_path: Path) -> None:
     assert len(visitor.words) == 3
 
 
-def test_another_name_of_this_machine_is_refused(visitor: Browser) -> None:
+def test_an_unknown_host_header_is_rejected(visitor: Browser) -> None:
     for host in ("shop.example", "127.0.0.1", "127.0.0.1:80", f"{HOST}.example", ""):
         answer = visitor.get("/", headers={"host": host})
         assert answer.status_code == 421
         assert "shop" not in answer.text
 
 
-def test_nothing_but_reading_is_answered(visitor: Browser) -> None:
+def test_unsupported_and_cross_origin_writes_are_rejected(visitor: Browser) -> None:
     for method in ("POST", "PUT", "DELETE", "PATCH", "OPTIONS"):
         assert visitor.request(method, "/").status_code == 403
         answer = visitor.request(method, "/", headers={"origin": f"http://{HOST}"})
@@ -49,7 +49,7 @@ def test_nothing_but_reading_is_answered(visitor: Browser) -> None:
             assert visitor.request(method, "/", headers=foreign).status_code == 403
 
 
-def test_every_answer_has_the_policy(visitor: Browser) -> None:
+def test_every_response_has_security_headers(visitor: Browser) -> None:
     for address in ("/", "/nothing", "/api/v1/health", "/enter/wrong", "/static/style.css"):
         headers = visitor.get(address).headers
         assert headers["content-security-policy"].startswith("default-src 'none'; script-src 'self'; style-src 'self'")

@@ -1,4 +1,4 @@
-"""What the console says about itself."""
+"""The console's OpenAPI description."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def routes(browser: Browser) -> Starlette:
     return inner
 
 
-def test_the_description_names_what_is_served_and_every_value_in_it(tmp_path: Path) -> None:
+def test_openapi_covers_the_routes_and_response_fields(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", SICK)
     text = msgspec.json.encode(describe(routes(browser).routes)).decode()
     found = json.loads(text)

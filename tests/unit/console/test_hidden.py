@@ -1,4 +1,4 @@
-"""What an access list hides from a user is nowhere in the console: no page, search, error or event has its name."""
+"""No page, search, error or event reveals the name of an object that an ACL hides."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ async def told(browser: httpx2.AsyncClient) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("user", ["alice", "hacluster"])
-def test_what_is_hidden_from_a_user_is_named_nowhere(tmp_path: Path, user: str) -> None:
+def test_hidden_names_never_appear(tmp_path: Path, user: str) -> None:
     async def play() -> None:
         async with house(tmp_path, DOCUMENT, user_line(user, "a")) as here, here.browser() as browser:
             await browser.post("/login", data={"user": user, "password": "a"}, headers=FROM_HERE)

@@ -1,4 +1,4 @@
-"""What became of orders is known after the process that took them was started anew."""
+"""Job records survive a restart of the web process."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def job(name: str) -> Job:
     return Job(name, "alice", Order("resource.stop", "web"), "Stop web", "crm resource stop web", 1)
 
 
-def test_they_outlive_the_process_with_what_takes_them_back() -> None:
+def test_jobs_and_undo_data_survive_a_restart() -> None:
     memory = os.memfd_create("jobs")
     jobs, done, working = Jobs(memory), job("a"), job("b")
     jobs.add(done)
@@ -33,7 +33,7 @@ def test_they_outlive_the_process_with_what_takes_them_back() -> None:
     os.close(memory)
 
 
-def test_the_oldest_are_forgotten() -> None:
+def test_the_oldest_jobs_are_dropped() -> None:
     jobs = Jobs()
     for number in range(JOBS_MAX + 1):
         jobs.add(job(str(number)))

@@ -1,4 +1,4 @@
-"""What the process with rights signs, hands out and refuses."""
+"""The privileged process: sessions, certificates and resistance to a compromised web process."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ KEY_ = bytes(32)
 SESSION = LoginSession("alice", "proof", "id", 1000, 1000 + VALID_S)
 
 
-def test_a_session_is_read_as_it_was_signed_until_it_ends() -> None:
+def test_a_signed_session_is_valid_until_expiry() -> None:
     token = sign(SESSION, KEY_)
     assert read(token, KEY_, 1000) == SESSION
     assert read(token, KEY_, 1000 + VALID_S) is None
@@ -63,7 +63,7 @@ def test_a_session_in_use_is_renewed() -> None:
     assert (later.id, later.ends) == (SESSION.id, 1000 + RENEWED_S + VALID_S)
 
 
-def test_a_session_holds_on_all_nodes_that_have_the_key_and_a_key_that_others_could_read_is_replaced(
+def test_nodes_share_sessions_and_replace_an_exposed_key(
     tmp_path: Path,
 ) -> None:
     first = People(tmp_path)
@@ -76,7 +76,7 @@ def test_a_session_holds_on_all_nodes_that_have_the_key_and_a_key_that_others_co
     assert (tmp_path / SESSIONS).stat().st_mode & 0o777 == 0o600
 
 
-def test_the_certificate_is_kept_while_it_names_the_node_and_an_address_that_left_stays_in_it(tmp_path: Path) -> None:
+def test_the_certificate_is_reused_and_keeps_earlier_addresses(tmp_path: Path) -> None:
     def of(*names: str) -> x509.Certificate:
         pem = certificate(tmp_path / "own.pem", tmp_path / "made.pem", tmp_path / "remote", list(names))
         return x509.load_pem_x509_certificate(pem[pem.index(b"-----BEGIN CERT") :])
@@ -96,7 +96,7 @@ def test_the_certificate_is_kept_while_it_names_the_node_and_an_address_that_lef
         of("n1")
 
 
-def test_nonsense_ends_the_conversation(tmp_path: Path) -> None:
+def test_a_malformed_request_closes_the_channel(tmp_path: Path) -> None:
     notes: list[Note] = []
     places = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path)
 
@@ -179,7 +179,7 @@ def test_a_forged_session_gets_nothing(tmp_path: Path) -> None:
     asyncio.run(play())
 
 
-def test_a_true_session_gets_only_what_is_its_users(tmp_path: Path) -> None:
+def test_a_valid_session_has_only_its_users_permissions(tmp_path: Path) -> None:
     """There is no CIB here that would say that alice may read or manage anything."""
 
     async def play() -> None:
@@ -199,9 +199,7 @@ def test_a_true_session_gets_only_what_is_its_users(tmp_path: Path) -> None:
     asyncio.run(play())
 
 
-def test_who_asks_too_much_at_once_is_told_to_wait_and_nobody_is_let_in_by_that(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_request_floods_are_throttled_without_granting_access(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("console.privileged.questions.WRONG_LOGIN_PAUSE_S", 0)
 
     async def play() -> None:

@@ -1,4 +1,4 @@
-"""What is done at night can be done without a mouse, and typing is not interrupted by what the cluster does."""
+"""Manual fencing confirmation works by keyboard and survives live updates."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.unit.console.living import house
 
 
 @pytest.mark.skipif(chromium.PROGRAM is None, reason="there is no chromium (Debian: apt-get install chromium)")
-def test_a_node_is_said_to_be_off_by_keyboard_alone(tmp_path: Path) -> None:
+def test_a_node_is_confirmed_as_off_by_keyboard(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, LOST) as here:
             listener = socket.create_server(("127.0.0.1", 0))

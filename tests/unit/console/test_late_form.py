@@ -1,4 +1,4 @@
-"""A form that is sent after its login has ended."""
+"""Submitting a form after the session has expired."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PAGE = "/drafts/new?object=web"
     ("before", "to"),
     [(f"{HOST}{PAGE}", "to=%2Fdrafts%2Fnew%3Fobject%3Dweb"), ("https://elsewhere/drafts/new", ""), ("", "")],
 )
-def test_the_login_leads_back_to_the_page_where_it_was_typed(tmp_path: Path, before: str, to: str) -> None:
+def test_login_returns_to_the_form(tmp_path: Path, before: str, to: str) -> None:
     async def play() -> None:
         async with house(tmp_path, WELL) as here, here.browser() as browser:
             answer = await browser.post(

@@ -1,4 +1,4 @@
-"""What one address, one login and one request may cost the node."""
+"""Limits per address, session and request."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ FROM_HERE = {"origin": HOST}
 SIGN_IN = {"user": "alice", "password": "open sesame"}
 
 
-def test_strangers_of_one_address_have_few_connections_and_a_login_makes_room() -> None:
+def test_unauthenticated_connections_are_limited_per_address() -> None:
     counted = ConnectionLimits(["10.0.0.9"])
     strangers = [counted.comes("10.0.0.1") for _ in range(connection_limits.STRANGERS_OF_ONE_MAX + 1)]
     assert [one is None for one in strangers] == [False] * connection_limits.STRANGERS_OF_ONE_MAX + [True]
@@ -56,7 +56,7 @@ class Clock:
         return self.now
 
 
-def test_a_login_has_so_many_requests_in_a_second_and_others_are_not_concerned() -> None:
+def test_requests_are_rate_limited_per_session() -> None:
     async def play() -> None:
         clock = Clock()
         counted = LoginQuotas(clock=clock)
@@ -78,7 +78,7 @@ def test_a_login_has_so_many_requests_in_a_second_and_others_are_not_concerned()
     asyncio.run(play())
 
 
-def test_previews_wait_for_their_turn_and_not_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_previews_queue_with_a_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(guard, "PATIENCE_S", 0.01)
 
     async def play() -> None:
@@ -101,7 +101,7 @@ def test_previews_wait_for_their_turn_and_not_for_ever(monkeypatch: pytest.Monke
     asyncio.run(play())
 
 
-def test_who_asks_too_much_is_told_when_to_ask_again(tmp_path: Path) -> None:
+def test_rate_limited_responses_have_retry_after(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE, requests_per_s=3) as here, here.browser() as browser:
             await browser.post("/login", data=SIGN_IN, headers=FROM_HERE)
@@ -112,7 +112,7 @@ def test_who_asks_too_much_is_told_when_to_ask_again(tmp_path: Path) -> None:
     asyncio.run(play())
 
 
-def test_the_same_key_gets_the_same_answer_and_another_request_none(tmp_path: Path) -> None:
+def test_an_idempotency_key_replays_only_the_same_request(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await browser.post("/login", data=SIGN_IN, headers=FROM_HERE)
@@ -154,7 +154,7 @@ async def at_the_port(tmp_path: Path) -> AsyncIterator[tuple[House, int, ssl.SSL
     ("host", "answer"),
     [("n1:7630", b"HTTP/1.1 307 Temporary Redirect\r\nLocation: https://n1:7630/\r\n"), ("a b", b"HTTP/1.1 400")],
 )
-def test_who_comes_without_tls_is_led_to_it(tmp_path: Path, host: str, answer: bytes) -> None:
+def test_plain_http_redirects_to_https(tmp_path: Path, host: str, answer: bytes) -> None:
     async def play() -> bytes:
         async with at_the_port(tmp_path) as (_, port, _):
             reader, writer = await asyncio.open_connection("127.0.0.1", port)
@@ -165,7 +165,7 @@ def test_who_comes_without_tls_is_led_to_it(tmp_path: Path, host: str, answer: b
     assert asyncio.run(play()).startswith(answer)
 
 
-def test_strangers_who_say_nothing_leave_room_for_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_silent_connections_time_out(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(connection_limits, "STRANGERS_OF_ONE_MAX", 2)
     monkeypatch.setattr(listener, "HANDSHAKE_S", 0.5)
 
@@ -224,7 +224,7 @@ class Hands:
         return any(each.when() == HEAD_S and not each.cancelled() for each in self.planned)
 
 
-def test_a_connection_ends_for_half_a_request_and_not_between_two() -> None:
+def test_the_header_timeout_applies_only_to_incomplete_requests() -> None:
     async def answer(_scope: object, _receive: object, send: Callable[[object], Awaitable[None]]) -> None:
         await send({"type": "http.response.start", "status": 200, "headers": [(b"content-length", b"0")]})
         await send({"type": "http.response.body"})

@@ -1,4 +1,4 @@
-"""A console of a node: who gets in, what he sees, and how that follows the cluster."""
+"""A node's console: authentication, live updates and loss of the controller."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ async def page_that_says(text: str, browser: httpx2.AsyncClient) -> str:
             return page
 
 
-def test_root_enters_by_a_word_that_counts_once_and_not_for_long(tmp_path: Path) -> None:
+def test_the_root_login_code_works_once_and_expires(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY) as here, here.browser() as browser, here.browser() as other:
             assert "Log in" in (await browser.get("/")).text
@@ -52,7 +52,7 @@ def test_root_enters_by_a_word_that_counts_once_and_not_for_long(tmp_path: Path)
     asyncio.run(play())
 
 
-def test_a_user_logs_in_and_out_and_sees_what_the_controller_gives_him(tmp_path: Path) -> None:
+def test_login_and_logout_use_the_users_controller_connection(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser, here.browser() as second:
             page = await logged_in(browser, to="/nodes/n1")
@@ -71,7 +71,7 @@ def test_a_user_logs_in_and_out_and_sees_what_the_controller_gives_him(tmp_path:
     asyncio.run(play())
 
 
-def test_who_comes_after_another_has_left_sees_a_cluster_that_answers(tmp_path: Path) -> None:
+def test_a_logout_does_not_disconnect_other_viewers(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser, here.browser() as other:
             for _ in range(5):
@@ -90,7 +90,7 @@ def test_who_comes_after_another_has_left_sees_a_cluster_that_answers(tmp_path: 
     asyncio.run(play())
 
 
-def test_a_controller_that_hangs_holds_up_no_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_hung_controller_does_not_block_pages(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("console.privileged.connections.ANSWER_S", 0.05)
     monkeypatch.setattr("console.cluster_feed.LASTS_S", 0.01)
     monkeypatch.setattr("console.cluster_feed.LOST_S", 3600.0)  # who waits for a connection waits for so long
@@ -112,7 +112,7 @@ def test_a_controller_that_hangs_holds_up_no_page(tmp_path: Path, monkeypatch: p
 
 
 @pytest.mark.parametrize("to", ["//shop.example/", "/\\shop.example", "https://shop.example/", "/%0d\r\nx: y"])
-def test_a_login_leads_to_no_other_place(tmp_path: Path, to: str) -> None:
+def test_login_has_no_open_redirect(tmp_path: Path, to: str) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             assert str((await logged_in(browser, to=to)).url) == f"{HOST}/"
@@ -120,7 +120,7 @@ def test_a_login_leads_to_no_other_place(tmp_path: Path, to: str) -> None:
     asyncio.run(play())
 
 
-def test_wrong_passwords_are_slowed_down_and_written_down(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_wrong_passwords_are_throttled_and_logged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("console.privileged.questions.WRONG_LOGIN_PAUSE_S", 0)
 
     async def play() -> None:
@@ -135,7 +135,7 @@ def test_wrong_passwords_are_slowed_down_and_written_down(tmp_path: Path, monkey
     asyncio.run(play())
 
 
-def test_another_password_ends_sessions_and_what_they_have_open(tmp_path: Path) -> None:
+def test_a_password_change_ends_sessions_and_connections(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
@@ -146,7 +146,7 @@ def test_another_password_ends_sessions_and_what_they_have_open(tmp_path: Path) 
     asyncio.run(play())
 
 
-def test_programs_send_user_and_password_each_time(tmp_path: Path) -> None:
+def test_api_clients_use_basic_authentication(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as program:
             for _ in range(3):
@@ -160,7 +160,7 @@ def test_programs_send_user_and_password_each_time(tmp_path: Path) -> None:
     asyncio.run(play())
 
 
-def test_the_page_follows_the_cluster_and_says_when_that_is_gone(tmp_path: Path) -> None:
+def test_pages_update_and_report_a_lost_controller(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
@@ -176,7 +176,7 @@ def test_the_page_follows_the_cluster_and_says_when_that_is_gone(tmp_path: Path)
 
 
 @pytest.mark.parametrize("is_amid_a_question", [False, True], ids=["", "after the controller went away"])
-def test_a_fencing_that_fails_is_told_though_the_document_stays(
+def test_failed_fencing_is_shown_without_a_cib_change(
     is_amid_a_question: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("console.cluster_feed.TICK_S", 0.05)
@@ -201,7 +201,7 @@ def test_a_fencing_that_fails_is_told_though_the_document_stays(
     asyncio.run(play())
 
 
-def test_events_tell_of_changes_and_of_a_login_that_has_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_stream_reports_changes_and_logout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("console.web.stream.TICK_S", 0.1)
 
     async def play() -> None:
@@ -234,7 +234,7 @@ def test_events_tell_of_changes_and_of_a_login_that_has_ended(tmp_path: Path, mo
 
 
 @pytest.mark.parametrize("host", ["n1/static/", "n1:x", "[", "", "shop.example"])
-def test_a_name_in_the_request_opens_nothing(tmp_path: Path, host: str) -> None:
+def test_the_host_header_cannot_bypass_authentication(tmp_path: Path, host: str) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             assert (await browser.get("/api/v1/health", headers={"host": host})).status_code == 401
@@ -246,7 +246,7 @@ def test_a_name_in_the_request_opens_nothing(tmp_path: Path, host: str) -> None:
     asyncio.run(play())
 
 
-def test_without_a_cluster_the_console_says_so_and_shows_it_once_it_is_there(tmp_path: Path) -> None:
+def test_the_console_waits_for_the_cluster_to_start(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             here.controller.stop()
@@ -269,7 +269,7 @@ async def done(browser: httpx2.AsyncClient, order: str) -> str:
     return answer.text
 
 
-def test_orders_are_given_by_who_is_logged_in_and_followed_to_their_end(tmp_path: Path) -> None:
+def test_actions_run_as_the_logged_in_user(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
@@ -286,7 +286,7 @@ def test_orders_are_given_by_who_is_logged_in_and_followed_to_their_end(tmp_path
     asyncio.run(play())
 
 
-def test_a_part_without_quorum_says_whom_it_does_not_know_of(tmp_path: Path) -> None:
+def test_a_partition_without_quorum_names_the_missing_nodes(tmp_path: Path) -> None:
     async def play() -> None:
         alone = cluster(node(1, ("web", operation("web", "start"))), quorum="0")
         async with house(tmp_path, alone, ALICE) as here, here.browser() as browser:
@@ -321,9 +321,7 @@ async def _always() -> bool:
     return True
 
 
-def test_a_cluster_for_which_there_is_no_memory_is_told_of_without_being_read(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_cib_over_the_memory_limit_is_not_loaded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("manage.status.sent_document.memory_left", lambda: 1000)
 
     async def play() -> None:
@@ -336,9 +334,7 @@ def test_a_cluster_for_which_there_is_no_memory_is_told_of_without_being_read(
     asyncio.run(play())
 
 
-def test_who_asks_for_a_large_cluster_is_told_at_once_that_it_is_being_read(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_large_cib_shows_a_loading_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("manage.status.sent_document.LARGE_BYTES", 1000)
 
     async def play() -> None:

@@ -1,4 +1,4 @@
-"""Each form of a location, as the graph, the listing of crm_resource and the metrics tell it."""
+"""Each form of location constraint in the dot graph, crm_resource and the metrics."""
 
 from pathlib import Path
 
@@ -21,7 +21,7 @@ LOCATIONS = """
 DOCUMENT = WELL.replace("<constraints>", f"<constraints>{LOCATIONS}")
 
 
-def test_the_graph_has_an_arrow_for_each_that_names_a_node() -> None:
+def test_the_graph_has_an_arrow_for_each_node_location() -> None:
     assert [line.strip() for line in dot_of(WorkingCopy.from_bytes(DOCUMENT.encode())).splitlines() if ">" in line] == [
         '"web" -> "n1" [style=dotted, label="+INFINITY"];',
         '"web" -> "n2" [style=dotted, label="-5"];',
@@ -31,7 +31,7 @@ def test_the_graph_has_an_arrow_for_each_that_names_a_node() -> None:
     ]
 
 
-def test_a_resource_is_listed_with_those_that_name_it_and_a_node() -> None:
+def test_crm_resource_lists_direct_node_locations() -> None:
     assert listing(WorkingCopy.from_bytes(DOCUMENT.encode()), "web", recursive=False).splitlines() == [
         "Locations:",
         "  * Node n1 (score=+INFINITY, id=plain, rsc=web)",
@@ -39,7 +39,7 @@ def test_a_resource_is_listed_with_those_that_name_it_and_a_node() -> None:
     ]
 
 
-def test_the_metrics_have_the_score_of_each_that_names_a_node(tmp_path: Path) -> None:
+def test_metrics_have_the_score_of_each_node_location(tmp_path: Path) -> None:
     name, lines = "ha_cluster_pacemaker_location_constraints", metrics(picture_of(tmp_path / "cib.xml", DOCUMENT))
     assert [line.removeprefix(name) for line in lines.splitlines() if line.startswith(name)] == [
         '{constraint="plain",node="n1",resource="web",role=""} +Inf',

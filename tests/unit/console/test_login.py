@@ -1,4 +1,4 @@
-"""Logging in to the console of a node, by people and by what pretends to be some."""
+"""Password and token logins, throttling and read-only sessions."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ ALICE = user_line("alice", "open sesame")
 FROM_HERE = {"origin": HOST}
 
 
-def test_who_has_guessed_too_often_is_told_when_to_try_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_throttled_logins_report_the_retry_time(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("console.privileged.questions.WRONG_LOGIN_PAUSE_S", 0)
 
     async def play() -> None:
@@ -37,7 +37,7 @@ def test_who_has_guessed_too_often_is_told_when_to_try_again(tmp_path: Path, mon
     asyncio.run(play())
 
 
-def test_what_is_too_long_for_a_login_is_none_and_hurts_nobody_else(tmp_path: Path) -> None:
+def test_oversized_credentials_do_not_affect_other_logins(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             long = "x" * 40_000
@@ -62,7 +62,7 @@ def bearer(secret: str = TOKEN) -> dict[str, str]:
     return {"authorization": f"Bearer {secret}"}
 
 
-def test_a_token_lets_a_program_in_for_as_long_as_it_and_its_user_are_there(tmp_path: Path) -> None:
+def test_a_token_is_valid_until_expiry_revocation_or_user_deletion(tmp_path: Path) -> None:
     later = int(time.time()) + 1000
 
     async def play() -> None:
@@ -84,7 +84,7 @@ def test_a_token_lets_a_program_in_for_as_long_as_it_and_its_user_are_there(tmp_
     asyncio.run(play())
 
 
-def test_many_wrong_tokens_are_told_once_and_lock_nobody_out(tmp_path: Path) -> None:
+def test_invalid_tokens_are_logged_once_without_lockout(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             for number in range(10):
@@ -104,7 +104,7 @@ async def logged_in(browser: httpx2.AsyncClient, **headers: str) -> httpx2.Respo
 ORDERS = 'href="/act'
 
 
-def test_who_looks_only_has_no_buttons_gives_no_orders_and_switches_back(tmp_path: Path) -> None:
+def test_read_only_mode_blocks_actions_until_turned_off(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
@@ -134,7 +134,7 @@ def test_who_looks_only_has_no_buttons_gives_no_orders_and_switches_back(tmp_pat
         ({}, False),
     ],
 )
-def test_on_a_phone_a_session_begins_without_orders(tmp_path: Path, headers: dict[str, str], looks: bool) -> None:
+def test_phone_sessions_start_read_only(tmp_path: Path, headers: dict[str, str], looks: bool) -> None:
     async def play() -> None:
         async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser, **headers)
@@ -143,7 +143,7 @@ def test_on_a_phone_a_session_begins_without_orders(tmp_path: Path, headers: dic
     asyncio.run(play())
 
 
-def test_who_logs_in_again_goes_on_where_he_was_and_as_he_was(tmp_path: Path) -> None:
+def test_a_repeated_login_keeps_the_page_and_mode(tmp_path: Path) -> None:
     phone = {"sec-ch-ua-mobile": "?1"}
 
     async def play() -> None:
@@ -162,7 +162,7 @@ def test_who_logs_in_again_goes_on_where_he_was_and_as_he_was(tmp_path: Path) ->
     asyncio.run(play())
 
 
-def test_a_session_that_looks_only_gets_a_connection_that_changes_nothing(tmp_path: Path) -> None:
+def test_a_read_only_session_gets_a_read_only_connection(tmp_path: Path) -> None:
     """Whoever has that connection: also what serves the pages, should somebody have broken into it."""
 
     async def play() -> None:
@@ -193,7 +193,7 @@ def test_a_session_that_looks_only_gets_a_connection_that_changes_nothing(tmp_pa
 
 
 @pytest.mark.parametrize(("name", "shown"), [("shop", "shop"), ("&lt;b>", "&lt;b&gt;"), (None, "the cluster")])
-def test_the_page_says_which_cluster_and_node_one_logs_in_to(tmp_path: Path, name: str | None, shown: str) -> None:
+def test_the_login_page_names_the_cluster_and_node(tmp_path: Path, name: str | None, shown: str) -> None:
     document = HEALTHY.replace('value="shop"', f'value="{name}"') if name else HEALTHY.replace("cluster-name", "other")
 
     async def play() -> None:

@@ -1,4 +1,4 @@
-"""Somebody who may log in and read nothing."""
+"""A user who can log in but has no read permission."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ GUARDED = WELL.replace(
 )
 
 
-def test_he_is_told_so_and_not_that_the_cluster_is_away(tmp_path: Path) -> None:
+def test_missing_permissions_are_not_reported_as_an_outage(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, GUARDED, ALICE) as here, here.browser() as browser:
             page = await logged_in(browser)

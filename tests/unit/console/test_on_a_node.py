@@ -1,4 +1,4 @@
-"""Orders that a real node carries out."""
+"""Console actions and the Status page against a real node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The orders that there are: each is a line of the shell, and does what that does."""
+"""Each console action matches its shell command."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ CLONE = WELL.replace(
 
 
 @pytest.mark.parametrize("action", KINDS)
-def test_each_order_has_its_line_in_the_shell(action: str) -> None:
+def test_each_action_has_a_shell_command(action: str) -> None:
     order = Order(action, "" if action.startswith("cluster.") else "it")
     words = command_of(order, kind_of(order)).split()
     if words[0] == "crm" and words[1] in LEVELS:
@@ -56,9 +56,7 @@ def test_each_order_has_its_line_in_the_shell(action: str) -> None:
         ("crm cluster start", ("n2",), None),
     ],
 )
-def test_what_helps_is_an_order_where_there_is_one(
-    action: str, arguments: tuple[str, ...], order: Order | None
-) -> None:
+def test_remedies_map_to_actions(action: str, arguments: tuple[str, ...], order: Order | None) -> None:
     assert order_of(Remedy(action, arguments, "")) == order
 
 
@@ -75,7 +73,7 @@ def test_what_helps_is_an_order_where_there_is_one(
         (TICKET, Order("ticket.standby", "owner"), '<ticket_state id="owner" standby="true"'),
     ],
 )
-def test_it_is_done_as_it_was_rehearsed(tmp_path: Path, document: str, order: Order, finds: str) -> None:
+def test_actions_match_their_previews(tmp_path: Path, document: str, order: Order, finds: str) -> None:
     path, kind = tmp_path / "cib.xml", kind_of(order)
     path.write_text(document)
     trial = MemoryBackend(Document.from_bytes(document.encode()))
@@ -85,7 +83,7 @@ def test_it_is_done_as_it_was_rehearsed(tmp_path: Path, document: str, order: Or
     assert finds in trial.read().decode()
 
 
-def test_what_is_deleted_is_named_and_can_be_had_back(tmp_path: Path) -> None:
+def test_deletion_requires_the_name_and_can_be_undone(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     shown = browser.post("/api/v1/previews", json={"action": "resource.delete", "name": "web"}, headers=HERE).json()
     assert "web is stopped on n1" in shown["preview"]["interrupts"]
@@ -105,7 +103,7 @@ def test_what_is_deleted_is_named_and_can_be_had_back(tmp_path: Path) -> None:
     assert 'first="web" then="job"' in (tmp_path / "cib.xml").read_text()
 
 
-def test_a_list_lets_one_choose_several(tmp_path: Path) -> None:
+def test_several_resources_can_be_selected(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     page = browser.get("/act?action=resource.stop").text
     assert page.count('type="checkbox" name="name"') == 3
@@ -114,7 +112,7 @@ def test_a_list_lets_one_choose_several(tmp_path: Path) -> None:
     assert browser.get("/act?action=resource.move&name=web&name=job&node=n2").status_code == 400
 
 
-def test_a_file_has_no_button_that_only_a_running_cluster_can_answer(tmp_path: Path) -> None:
+def test_a_file_offers_no_live_only_actions(tmp_path: Path) -> None:
     page = Browser(tmp_path / "cib.xml", LOST).get("/").text
     assert "crm node clearstate n2" in page
     assert "node.confirm-off" not in page

@@ -1,4 +1,4 @@
-"""An order is done when what was foretold has come, and nothing else has happened for it."""
+"""A job succeeds only if the predicted state is reached without unexpected failures."""
 
 import time
 from pathlib import Path
@@ -34,7 +34,7 @@ def ends_with(monkeypatch: pytest.MonkeyPatch, status: str, *fencings: FenceReco
 @pytest.mark.parametrize(
     ("order", "title"), [("resource.stop&name=job", "Stop job"), ("node.standby&name=n2", "Put n2 in standby")]
 )
-def test_a_stop_that_cost_a_node_is_not_done(tmp_path: Path, monkeypatch, order: str, title: str) -> None:
+def test_a_stop_that_causes_fencing_fails_the_job(tmp_path: Path, monkeypatch, order: str, title: str) -> None:
     why, then = "stop of job failed there: target is busy", int(time.time()) + 600
     fenced = FenceRecord(
         "n2", "reboot", FencingState.SUCCESS, "n1", "n1", "power", "crmd", then, asked_at=then, why=why
@@ -52,7 +52,7 @@ def test_a_stop_that_cost_a_node_is_not_done(tmp_path: Path, monkeypatch, order:
     at_night(tmp_path, WELL, play)
 
 
-def test_what_was_to_start_and_can_run_nowhere_is_not_done(tmp_path: Path, monkeypatch) -> None:
+def test_a_predicted_start_that_does_not_happen_fails_the_job(tmp_path: Path, monkeypatch) -> None:
     probe = operation("job", "monitor", 5, "no such unit").replace("1:1:0:x", "1:1:7:x")
     ends_with(monkeypatch, node(1, POWER, ("web", operation("web", "start")), ("job", probe)) + node(2, ("job", probe)))
     stopped = STOPPED.replace('"Stopped"', '"Started"').replace(
@@ -72,7 +72,7 @@ def test_what_was_to_start_and_can_run_nowhere_is_not_done(tmp_path: Path, monke
     at_night(tmp_path, stopped, play)
 
 
-def test_what_goes_as_foretold_is_done_and_says_where_services_run(tmp_path: Path) -> None:
+def test_a_successful_job_reports_where_services_run(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         await person.opens("/act?action=resource.start&name=job")
         told = await person.agrees("Start job")
@@ -82,7 +82,7 @@ def test_what_goes_as_foretold_is_done_and_says_where_services_run(tmp_path: Pat
     at_night(tmp_path, STOPPED, play)
 
 
-def test_a_restart_says_where_it_will_start(tmp_path: Path) -> None:
+def test_a_restart_preview_names_the_new_node(tmp_path: Path) -> None:
     liking = '<rsc_location id="l" rsc="job" node="n1" score="50"/></constraints>'
 
     async def play(here: House, person: Person) -> None:
@@ -92,7 +92,7 @@ def test_a_restart_says_where_it_will_start(tmp_path: Path) -> None:
     at_night(tmp_path, WELL.replace("</constraints>", liking), play)
 
 
-def test_a_node_that_is_off_is_switched_on_after_it_was_said_why_it_is(tmp_path: Path) -> None:
+def test_power_on_shows_why_the_node_was_fenced(tmp_path: Path) -> None:
     now = int(time.time())
     fenced = FenceRecord("n2", "off", FencingState.SUCCESS, "n1", "n1", "power", "crmd", now, why="stop of job failed")
 

@@ -1,4 +1,4 @@
-"""The pages say what is wrong, why, and what helps; whatever a cluster says is text in them."""
+"""Pages show problems, causes and remedies, and escape all cluster data."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def test_the_first_sentence_says_that_a_file_cannot_be_checked_completely(tmp_pa
     assert "2 of 2 nodes online, with quorum" in words(page)
 
 
-def test_a_sick_cluster_is_told_with_cause_and_command(tmp_path: Path) -> None:
+def test_a_failure_is_shown_with_cause_and_command(tmp_path: Path) -> None:
     page = words(Browser(tmp_path / "cib.xml", SICK).get("/").text)
     assert page.startswith(
         "web is not running, and job waits for it Critical: web is not running, and job waits for it "
@@ -37,7 +37,7 @@ def test_a_sick_cluster_is_told_with_cause_and_command(tmp_path: Path) -> None:
     assert "Fix the cause, then clear the failure. Clean up web Command line crm resource cleanup web" in page
 
 
-def test_each_of_several_ways_out_is_named(tmp_path: Path) -> None:
+def test_all_remedies_are_listed(tmp_path: Path) -> None:
     failed = operation("web", "start", 1, "no such device") + operation("web", "stop")
     off = '<node_state id="2" uname="n2" in_ccm="false" crmd="offline" join="down" expected="down"/>'
     page = words(Browser(tmp_path / "cib.xml", cluster(node(1, ("web", failed), failed="web") + off)).get("/").text)
@@ -45,7 +45,7 @@ def test_each_of_several_ways_out_is_named(tmp_path: Path) -> None:
     assert "Run this command on n2. Command line crm cluster start n2" in page
 
 
-def test_want_of_quorum_is_seen_at_once(tmp_path: Path) -> None:
+def test_lost_quorum_is_critical(tmp_path: Path) -> None:
     page = words(Browser(tmp_path / "cib.xml", cluster(node(1), quorum="0")).get("/").text)
     assert "Critical: There is no quorum (no-quorum-policy stop), so power, web and job cannot run" in page
     assert "1 of 2 nodes online, without quorum" in page
@@ -63,20 +63,20 @@ def test_each_page_shows_each_cluster(tmp_path: Path, document: str) -> None:
         assert SECRET not in answer.text
 
 
-def test_what_an_agent_says_is_text(tmp_path: Path) -> None:
+def test_agent_output_is_escaped(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", HOSTILE)
     for address in ("/", "/resources/web"):
         assert escape(HOSTILE_TEXT).replace("&#x27;", "&#39;").replace("&quot;", "&#34;") in browser.get(address).text
 
 
-def test_a_resource_says_what_each_node_is_for_it(tmp_path: Path) -> None:
+def test_a_resource_page_explains_each_node_score(tmp_path: Path) -> None:
     page = words(Browser(tmp_path / "cib.xml", SICK).get("/resources/web").text)
     assert page.startswith("web ocf:heartbeat:Dummy Stopped")
     assert "n1 -INFINITY its start failed on n1" in page
     assert "order job-last web job" in page
 
 
-def test_the_list_is_chosen_from_by_its_address(tmp_path: Path) -> None:
+def test_query_parameters_filter_the_resource_list(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", SICK)
     chosen = {
         query: re.findall(
@@ -95,13 +95,13 @@ def test_the_list_is_chosen_from_by_its_address(tmp_path: Path) -> None:
     }
 
 
-def test_a_node_says_what_switches_it_off(tmp_path: Path) -> None:
+def test_a_node_page_lists_its_fence_devices(tmp_path: Path) -> None:
     page = words(Browser(tmp_path / "cib.xml", WELL).get("/nodes/n2").text)
     assert "Running resources Resources on n2 Resource State Location Fail count job" in page
     assert "can be fenced by power" in page
 
 
-def test_a_file_that_was_written_is_read_again(tmp_path: Path) -> None:
+def test_a_changed_file_is_reloaded(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     (tmp_path / "cib.xml").write_text(SICK)
     assert "web is not running" in browser.get("/").text
@@ -121,13 +121,13 @@ def test_a_file_that_was_written_is_read_again(tmp_path: Path) -> None:
         ("/static/../guard.py", "There is no such"),
     ],
 )
-def test_what_is_not_there_is_said(tmp_path: Path, address: str, says: str) -> None:
+def test_unknown_objects_return_not_found(tmp_path: Path, address: str, says: str) -> None:
     answer = Browser(tmp_path / "cib.xml", WELL).get(address)
     assert answer.status_code == 404
     assert says.lower() in answer.text.lower()
 
 
-def test_a_large_cluster_is_no_burden_for_a_phone(tmp_path: Path) -> None:
+def test_pages_stay_small_for_a_large_cluster(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", mixed(8, 300, "lost", fencing=True))
     assert len(browser.get("/").content) < 150_000
     assert len(browser.get("/resources").content) < 300_000

@@ -1,4 +1,4 @@
-"""What happened: told in words, by all nodes, and named where somebody does not tell."""
+"""The event timeline merges all nodes' history and reports missing nodes."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def told(node: TestClient, rest: str = "") -> list[tuple[str, str, str]]:
     return [(each["kind"], each["text"], each["user"]) for each in answer["happenings"]]
 
 
-def test_all_nodes_tell_one_story_whichever_is_asked(cluster: tuple[Node, Node]) -> None:
+def test_all_nodes_return_the_same_timeline(cluster: tuple[Node, Node]) -> None:
     alpha, beta = cluster
     assert told(alpha) == told(beta) == TOLD
     page = words(alpha.get(f"/history?{FRAME}").text)
@@ -88,7 +88,7 @@ def test_all_nodes_tell_one_story_whichever_is_asked(cluster: tuple[Node, Node])
     assert all("here=1" in path for path in alpha.asked), "who is asked asks nobody else"
 
 
-def test_who_does_not_answer_is_named_and_not_waited_for_again(cluster: tuple[Node, Node]) -> None:
+def test_an_unresponsive_node_is_reported_and_then_skipped(cluster: tuple[Node, Node]) -> None:
     alpha, _ = cluster
     alpha.others.clear()
     page = words(alpha.get(f"/history?{FRAME}").text)
@@ -98,7 +98,7 @@ def test_who_does_not_answer_is_named_and_not_waited_for_again(cluster: tuple[No
     assert [each["node"] for each in missing] == ["beta"]
 
 
-def test_it_is_narrowed_by_kind_word_and_time(cluster: tuple[Node, Node]) -> None:
+def test_the_timeline_filters_by_type_text_and_time(cluster: tuple[Node, Node]) -> None:
     alpha, _ = cluster
     assert told(alpha, "&kind=failure&kind=node") == [TOLD[1], TOLD[3]]
     assert told(alpha, "&text=BOB") == [TOLD[0]]
@@ -128,7 +128,7 @@ def test_one_click_leads_to_the_reasons_and_to_the_log(cluster: tuple[Node, Node
         assert node.get("/api/v1/transitions/0").status_code == 400
 
 
-def test_a_long_past_comes_in_pages_that_lack_nothing(tmp_path: Path) -> None:
+def test_pagination_loses_no_events(tmp_path: Path) -> None:
     alpha = Node(tmp_path, "alpha")
     for second in range(450):
         alpha.past.add(
@@ -145,7 +145,7 @@ def test_a_long_past_comes_in_pages_that_lack_nothing(tmp_path: Path) -> None:
     assert found == [f"Fault {number}" for number in reversed(range(450))]
 
 
-def test_what_is_told_again_and_again_is_told_once(tmp_path: Path) -> None:
+def test_repeated_events_are_merged(tmp_path: Path) -> None:
     alpha = Node(tmp_path, "alpha")
     for second in range(0, 50, 10):
         alpha.past.wrote(second, Note("warning", "link.send_failed", "eth0 is full", {"link": "eth0"}))
@@ -154,7 +154,7 @@ def test_what_is_told_again_and_again_is_told_once(tmp_path: Path) -> None:
     assert "10:00:40 eth0 is full 5 times since 10:00:00" in words(alpha.get(f"/history?{FRAME}").text)
 
 
-def test_who_may_not_read_logs_sees_what_the_status_knows(cluster: tuple[Node, Node]) -> None:
+def test_users_without_log_access_see_the_operation_history(cluster: tuple[Node, Node]) -> None:
     alpha, beta = cluster
     alpha.refuses = "logs are for those who may read the whole configuration"
     page = words(alpha.get(f"/history?{FRAME}").text)
@@ -168,7 +168,7 @@ def test_who_may_not_read_logs_sees_what_the_status_knows(cluster: tuple[Node, N
         assert alpha.get(f"/history/{path}").status_code == 403, path
 
 
-def test_texts_of_others_stay_texts(tmp_path: Path) -> None:
+def test_hostile_text_is_escaped_and_secrets_are_masked(tmp_path: Path) -> None:
     alpha = Node(tmp_path, "alpha")
     long = "x" * 10_000
     alpha.past.add(1, f"2026-03-01 10:00:01 alpha evil[1] error: {HOSTILE_TEXT} {long} password=open-sesame")
@@ -185,7 +185,7 @@ def test_texts_of_others_stay_texts(tmp_path: Path) -> None:
         assert "<b>" not in alpha.get(f"/history?{FRAME}&{text}").text
 
 
-def test_a_report_tells_its_story_and_names_who_is_not_in_it(tmp_path: Path) -> None:
+def test_a_report_has_a_timeline_and_names_missing_nodes(tmp_path: Path) -> None:
     report = tmp_path / "report"
     parts = [PastNode(report / name / "ha-log.txt", report / name / "pengine", name) for name in ("alpha", "beta")]
     play(*parts)
@@ -208,7 +208,7 @@ def test_a_report_tells_its_story_and_names_who_is_not_in_it(tmp_path: Path) -> 
         assert "History from beta is missing: not in" in words(browser.get("/history").text)
 
 
-def test_a_time_is_taken_away_as_a_report_without_secrets(cluster: tuple[Node, Node], tmp_path: Path) -> None:
+def test_a_downloaded_report_has_no_secrets(cluster: tuple[Node, Node], tmp_path: Path) -> None:
     alpha, _ = cluster
     alpha.past.add(70, "2026-03-01 10:01:10 alpha x[1] error: login with password=open-sesame failed")
     alpha.committed(80, with_power(TWO_NODES))
@@ -227,7 +227,7 @@ def test_a_time_is_taken_away_as_a_report_without_secrets(cluster: tuple[Node, N
 
 
 @pytest.mark.skipif(chromium.PROGRAM is None, reason="there is no chromium (Debian: apt-get install chromium)")
-def test_a_moment_can_be_sent_to_somebody(tmp_path: Path) -> None:
+def test_events_have_permalinks(tmp_path: Path) -> None:
     alpha = Node(tmp_path, "alpha")
     for second in range(0, 900, 10):
         alpha.past.wrote(second, Note("notice", "peer.lost", "lost", {"peer": f"{HOSTILE_TEXT} {second}"}))

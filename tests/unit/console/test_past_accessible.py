@@ -1,4 +1,4 @@
-"""The pages of the past can be used by everybody, on a phone as well."""
+"""The History pages are accessible on desktops and phones."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def alpha(tmp_path: Path) -> Node:
 
 
 @pytest.mark.parametrize(("width", "scheme"), [(PHONE, "light"), (PHONE, "dark"), (DESK, "light"), (DESK, "dark")])
-def test_nobody_is_left_out_of_the_past(alpha: Node, browser: Chromium, width: int, scheme: str) -> None:
+def test_history_pages_are_accessible(alpha: Node, browser: Chromium, width: int, scheme: str) -> None:
     window, found = browser.window(width), {}
     window.do("Page.setBypassCSP", enabled=True)
     window.do("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])

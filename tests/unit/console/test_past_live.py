@@ -1,4 +1,4 @@
-"""The past of a node that runs, for who is logged in: what the privileged process opens, and what it does not."""
+"""History on a live node respects ACLs and includes the console's journal."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def _zone(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TZ", "UTC")
 
 
-def test_what_an_access_list_hides_is_in_no_page_of_the_past(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_history_requires_full_read_access(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(session_answers, "HOLDS_S", 0)
     written = time.strftime("%Y-%m-%d %H:%M:%S")
     (tmp_path / "ha-log").write_text(f"{written} n1 x[1] error: only for some\n")
@@ -59,7 +59,7 @@ def test_what_an_access_list_hides_is_in_no_page_of_the_past(tmp_path: Path, mon
     asyncio.run(play())
 
 
-def test_orders_that_came_to_nothing_are_told_from_the_journal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failed_actions_are_read_from_the_journal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     alpha = Node(tmp_path, "alpha")
     job = Job("7", "bob", Order("resource.stop", "web"), "Stop web", "crm resource stop web", 0, told=["no quorum"])
     notes = [

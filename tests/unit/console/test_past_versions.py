@@ -1,4 +1,4 @@
-"""Who changed what in the configuration, and taking any single change back."""
+"""Configuration history, undo and rollback."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def alpha(tmp_path: Path) -> Node:
     return node
 
 
-def test_each_version_tells_who_changed_what_with_which_program(alpha: Node) -> None:
+def test_versions_record_changes_user_and_client(alpha: Node) -> None:
     found = alpha.get("/api/v1/versions").json()["versions"]
     assert [(one["version"], one["changed"], one["user"], one["program"], one["node"]) for one in found] == [
         ("0.3", ["option stonith-timeout"], "bob", "cibadmin", "alpha"),
@@ -73,7 +73,7 @@ def test_each_version_tells_who_changed_what_with_which_program(alpha: Node) -> 
     assert alpha.get("/api/v1/versions/0.9/changes").status_code == 404
 
 
-def test_the_first_page_says_who_ordered_a_standby_or_a_maintenance_and_when(tmp_path: Path) -> None:
+def test_the_status_page_shows_who_requested_standby_or_maintenance(tmp_path: Path) -> None:
     def standby(document: str, value: str) -> str:
         attribute = f'<instance_attributes id="s"><nvpair id="s-standby" name="standby" value="{value}"/>'
         return re.sub(r'(<node [^>]*uname="beta")/>', rf"\1>{attribute}</instance_attributes></node>", document)
@@ -95,7 +95,7 @@ def test_the_first_page_says_who_ordered_a_standby_or_a_maintenance_and_when(tmp
     assert "Since" not in words(node.get("/").text)
 
 
-def test_a_change_is_taken_back_under_a_later_one(alpha: Node) -> None:
+def test_undo_preserves_later_changes(alpha: Node) -> None:
     told = order(alpha, "/history/versions/0.2", "Undo this change")
     assert told.startswith("Undo: db-on-beta (version 0.2)? No running resources will be interrupted.")
     assert "Done: Undo: db-on-beta (version 0.2)" in told
@@ -104,7 +104,7 @@ def test_a_change_is_taken_back_under_a_later_one(alpha: Node) -> None:
     assert 'name="stonith-timeout" value="90s"' in now
 
 
-def test_what_was_changed_again_is_named_with_who_did_it(alpha: Node) -> None:
+def test_undo_conflicts_name_the_later_change_and_user(alpha: Node) -> None:
     alpha.committed(40, scored(alpha.cib.read_text(), 300), "carol")
     before = alpha.cib.read_text()
     page = alpha.get("/history/versions/0.2").text
@@ -124,7 +124,7 @@ def test_what_was_changed_again_is_named_with_who_did_it(alpha: Node) -> None:
     assert 'score="100"' in alpha.cib.read_text()
 
 
-def test_going_back_takes_all_later_changes_with_it_and_says_which(alpha: Node) -> None:
+def test_rollback_lists_and_undoes_all_later_changes(alpha: Node) -> None:
     assert "Rolling back undoes 2 later changes" in words(alpha.get("/history/versions/0.1").text)
     told = order(alpha, "/history/versions/0.1", "Roll back to this version")
     assert "Also undone: option stonith-timeout by bob (0.3)" in told
@@ -148,7 +148,7 @@ def test_a_version_is_compared_with_now_and_with_another(alpha: Node) -> None:
     assert alpha.get("/history/versions/0.1?with=0.9").status_code == 404
 
 
-def test_an_order_needs_that_its_version_was_looked_at(alpha: Node) -> None:
+def test_undo_requires_viewing_the_version_first(alpha: Node) -> None:
     for action in ("take-back", "go-back"):
         refused = alpha.get(f"/act?action=version.{action}&name=0.2")
         assert refused.status_code == 404
@@ -158,9 +158,7 @@ def test_an_order_needs_that_its_version_was_looked_at(alpha: Node) -> None:
     assert shown["preview"]["changes"] == ["-location db-on-beta db 200: beta", "+location db-on-beta db 100: beta"]
 
 
-def test_of_large_versions_only_the_last_that_were_looked_at_can_be_ordered(
-    alpha: Node, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_large_versions_are_evicted_from_the_undo_cache(alpha: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("console.history.undoing.KEPT_CHARACTERS_MAX", 1)
     for version in ("0.2", "0.3"):
         alpha.get(f"/history/versions/{version}")
@@ -168,14 +166,14 @@ def test_of_large_versions_only_the_last_that_were_looked_at_can_be_ordered(
     assert found == [404, 200]
 
 
-def test_changes_that_are_not_kept_one_by_one_are_shown_together(alpha: Node) -> None:
+def test_unarchived_versions_are_combined(alpha: Node) -> None:
     (alpha.directory / "cib" / "cib-2.raw").unlink()
     assert alpha.get("/api/v1/versions/0.2/changes").json()["version"]["version"] == "0.3"
     page = words(alpha.get("/history/versions/0.2").text)
     assert "The versions between 0.1 and 0.3 were not archived" in page
 
 
-def test_a_password_is_masked_and_that_it_was_changed_is_seen(tmp_path: Path) -> None:
+def test_a_changed_password_is_masked_in_the_diff(tmp_path: Path) -> None:
     alpha = Node(tmp_path, "alpha")
     document = alpha.committed(10, with_power(TWO_NODES))
     alpha.committed(20, with_power(document, "another secret"))
@@ -188,7 +186,7 @@ def test_a_password_is_masked_and_that_it_was_changed_is_seen(tmp_path: Path) ->
     assert f'value="{SECRET}"' in alpha.cib.read_text()
 
 
-def test_a_change_that_only_another_node_has_kept_is_taken_back_too(tmp_path: Path) -> None:
+def test_a_version_archived_on_another_node_can_be_undone(tmp_path: Path) -> None:
     alpha, beta = Node(tmp_path, "alpha"), Node(tmp_path, "beta")
     alpha.others = {"beta": beta}
     document = beta.committed(10, with_power(TWO_NODES))
@@ -225,7 +223,7 @@ def test_a_large_configuration_is_compared_a_part_at_a_time(alpha: Node, monkeyp
 
 
 @pytest.mark.skipif(chromium.PROGRAM is None, reason="there is no chromium (Debian: apt-get install chromium)")
-def test_what_somebody_changed_is_taken_back_by_three_presses_on_a_phone(alpha: Node, tmp_path: Path) -> None:
+def test_undo_takes_three_taps_on_a_phone(alpha: Node, tmp_path: Path) -> None:
     def press(window: chromium.Window, chosen: str) -> None:
         assert window.tell(f"document.querySelector({chosen!r}).offsetWidth > 0")
         assert window.tell("document.documentElement.scrollWidth <= innerWidth")

@@ -1,4 +1,4 @@
-"""One console asks another one for somebody who is logged in."""
+"""Consoles query each other on behalf of a logged-in user."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ async def asker(directory: Path) -> AsyncIterator[RequestContext]:
         yield await here.subjects.visitor(LoggedIn(0, "alice"), token, "127.0.0.1")
 
 
-def test_it_answers_who_is_logged_in_here(tmp_path: Path) -> None:
+def test_a_peer_accepts_the_local_session(tmp_path: Path) -> None:
     make_authority(tmp_path)
 
     async def play() -> None:
@@ -73,7 +73,7 @@ def test_it_answers_who_is_logged_in_here(tmp_path: Path) -> None:
     asyncio.run(play())
 
 
-def test_nobody_is_asked_but_nodes_of_this_cluster(tmp_path: Path) -> None:
+def test_only_cluster_nodes_are_queried(tmp_path: Path) -> None:
     make_authority(tmp_path)
 
     async def play() -> None:
@@ -90,7 +90,7 @@ def test_nobody_is_asked_but_nodes_of_this_cluster(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("is_stranger", [True, False])
-def test_a_login_is_not_shown_to_who_is_not_known(tmp_path: Path, is_stranger: bool) -> None:
+def test_the_session_is_not_sent_to_an_untrusted_peer(tmp_path: Path, is_stranger: bool) -> None:
     make_authority(tmp_path, names=["localhost" if is_stranger else "n3"])
     if is_stranger:
         (tmp_path / "remote" / "ca.pem").write_bytes(make_ca("another")[0])
@@ -104,7 +104,7 @@ def test_a_login_is_not_shown_to_who_is_not_known(tmp_path: Path, is_stranger: b
     asyncio.run(play())
 
 
-def test_who_is_silent_or_says_too_much_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_timeouts_and_oversized_responses_are_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     make_authority(tmp_path)
 
     async def play() -> None:
@@ -120,7 +120,7 @@ def test_who_is_silent_or_says_too_much_is_named(tmp_path: Path, monkeypatch: py
     asyncio.run(play())
 
 
-def test_a_node_without_a_console_is_told_as_that(tmp_path: Path) -> None:
+def test_a_node_without_a_console_is_reported(tmp_path: Path) -> None:
     make_authority(tmp_path)
 
     async def play() -> None:
@@ -159,7 +159,7 @@ async def until_refused(browser: httpx2.AsyncClient, cookie: dict[str, str]) -> 
         pass
 
 
-def test_a_logout_holds_on_all_nodes(tmp_path: Path) -> None:
+def test_logout_applies_to_all_nodes(tmp_path: Path) -> None:
     async def play() -> None:
         async with two_nodes(tmp_path) as (here, there), here.browser() as browser, there.browser() as stolen:
             cookie = await session(browser)
@@ -170,7 +170,7 @@ def test_a_logout_holds_on_all_nodes(tmp_path: Path) -> None:
     asyncio.run(play())
 
 
-def test_a_node_that_was_away_asks_whether_a_login_was_ended(tmp_path: Path) -> None:
+def test_a_node_learns_of_logouts_that_it_missed(tmp_path: Path) -> None:
     async def play() -> None:
         async with two_nodes(tmp_path) as (here, there), there.browser() as browser, here.browser() as stolen:
             cookie = await session(browser)

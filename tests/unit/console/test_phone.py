@@ -1,4 +1,4 @@
-"""A phone at night: the login begins without orders, and one tap allows them."""
+"""Read-only mode and role assignment on a phone."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ SIDEWAYS = "document.documentElement.scrollWidth > innerWidth"
 AGENT = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_0 like Mac OS X) AppleWebKit/605.1.15 Version/18.0 Mobile/15E148"
 
 
-def test_one_tap_allows_orders_on_the_page_where_one_is(console: Served, window: Window) -> None:
+def test_one_tap_allows_changes_on_the_current_page(console: Served, window: Window) -> None:
     console.change(SICK)
     window.wait_for("Clean up web")
     window.do("Network.setUserAgentOverride", userAgent=AGENT)
@@ -34,7 +34,7 @@ def test_one_tap_allows_orders_on_the_page_where_one_is(console: Served, window:
         assert window.tell(SIDEWAYS) is False, page
 
 
-def test_a_role_is_given_after_it_was_said_what_it_means(console: Served, window: Window) -> None:
+def test_a_role_is_previewed_and_assigned(console: Served, window: Window) -> None:
     window.open(f"{console.address}/access")
     window.wait_for("ACLs are disabled: every user has full access")
     window.click("alice")

@@ -1,4 +1,4 @@
-"""Both processes of a node's console as they are started, without a cluster."""
+"""Starts both console processes without a cluster."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from ipc.module_command import module_command
 WITHOUT_RIGHTS = "nobody"
 
 
-def test_a_console_answers_below_its_path_without_any_rights(tmp_path: Path) -> None:
+def test_the_unprivileged_console_serves_under_its_prefix(tmp_path: Path) -> None:
     places = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
     for directory in (places.config, places.state, places.run, places.log):
         directory.mkdir()

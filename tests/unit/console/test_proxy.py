@@ -1,4 +1,4 @@
-"""A console behind a proxy: below a path, and with the addresses that the proxy tells."""
+"""The console behind a reverse proxy: URL prefixes and forwarded headers."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ ADDRESS = re.compile(r'(?:href|src|action)="([^"]*)"')
 
 
 @pytest.mark.parametrize("sent_with_path", [True, False])
-def test_all_that_a_page_names_is_below_the_path(tmp_path: Path, sent_with_path: bool) -> None:
+def test_all_page_urls_have_the_prefix(tmp_path: Path, sent_with_path: bool) -> None:
     inside = Browser(tmp_path / "cib.xml", HOSTILE, enters=False)
     browser = TestClient(BelowPath(inside.app, "/ha"), f"http://{HOST}", follow_redirects=False)
 
@@ -52,7 +52,7 @@ def test_all_that_a_page_names_is_below_the_path(tmp_path: Path, sent_with_path:
     assert {"/ha/resources", "/ha/nodes"} <= seen
 
 
-def test_scripts_ask_below_the_path() -> None:
+def test_all_script_urls_have_the_prefix() -> None:
     async def script(scope: object, receive: object, send: object) -> None:
         await send({"type": "http.response.start", "status": 200, "headers": [(b"content-type", b"text/javascript")]})
         await send({"type": "http.response.body", "body": content})
@@ -65,7 +65,7 @@ def test_scripts_ask_below_the_path() -> None:
             assert len(told) == len(content.decode()) + 3 * told.count("/ha/")
 
 
-def test_behind_a_proxy_without_tls_the_page_says_why_nobody_gets_in_and_no_word_is_used_up(tmp_path: Path) -> None:
+def test_plain_http_rejects_logins_without_using_up_the_code(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, WELL, user_line("alice", "a")) as here:
             transport = httpx2.ASGITransport(ProxyHeadersMiddleware(here.guard, "127.0.0.1"))
@@ -85,7 +85,7 @@ def test_behind_a_proxy_without_tls_the_page_says_why_nobody_gets_in_and_no_word
     asyncio.run(play())
 
 
-def test_only_the_proxy_is_believed_when_it_says_for_whom_it_asks(tmp_path: Path) -> None:
+def test_forwarded_addresses_are_trusted_only_from_the_proxy(tmp_path: Path) -> None:
     async def play(proxy: str) -> str:
         async with house(tmp_path, WELL, user_line("alice", "a")) as here:
             with socket.create_server(("127.0.0.1", 0)) as listener:
@@ -104,7 +104,7 @@ def test_only_the_proxy_is_believed_when_it_says_for_whom_it_asks(tmp_path: Path
     assert asyncio.run(play("")) == "127.0.0.1"
 
 
-def test_options_are_an_address_and_a_path() -> None:
+def test_proxy_options_are_validated() -> None:
     assert (proxy_of("10.0.0.1"), path_of("/ha/console")) == ("10.0.0.1", "/ha/console")
     for wrong in ("proxy.example", "10.0.0.0/8", "*", ""):
         with pytest.raises(ValueError, match="does not appear to be"):

@@ -1,4 +1,4 @@
-"""What only root may read on a node: which files that are, and who gets them in the console."""
+"""Access to root-only files through the console."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def library(tmp_path: Path) -> RootFiles:
     return RootFiles(NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path))
 
 
-def test_logs_inputs_and_archives_are_read_by_the_names_that_a_list_tells(library: RootFiles) -> None:
+def test_listed_logs_inputs_and_archives_can_be_read(library: RootFiles) -> None:
     found = {kind: [each["name"] for each in json.loads(content(library.open("list", kind)))] for kind in KINDS}
     assert {kind: sorted(names) for kind, names in found.items()} == KINDS
     for kind, names in KINDS.items():
@@ -74,7 +74,7 @@ KINDS = {
         ("input", "pe-input-9.bz2"), ("archive", "cib-4.raw"), ("archive", "cib.xml"), ("list", "secret"), ("", ""),
     ],
 )  # fmt: skip
-def test_nothing_else_is_opened_nor_waited_for(library: RootFiles, kind: str, name: str) -> None:
+def test_other_files_are_rejected_without_blocking(library: RootFiles, kind: str, name: str) -> None:
     with pytest.raises(NoSuchFile):
         library.open(kind, name)
 
@@ -89,7 +89,7 @@ async def log_as_read_by(user: str, here: House) -> bytes:
     return content(await visitor.read("log", "ha-log"))
 
 
-def test_who_may_read_the_whole_cib_reads_the_log(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_reading_logs_requires_full_read_access(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(session_answers, "HOLDS_S", 0)
     (tmp_path / "ha-log").write_text("what happened")
 
@@ -113,7 +113,7 @@ def test_who_may_read_the_whole_cib_reads_the_log(tmp_path: Path, monkeypatch: p
     asyncio.run(play())
 
 
-def test_without_the_cluster_the_documents_on_disk_say_who_may(tmp_path: Path) -> None:
+def test_the_cib_on_disk_authorises_reads_while_the_cluster_is_down(tmp_path: Path) -> None:
     places = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path)
     places.cib.mkdir()
     with pytest.raises(session_answers.Unknown):

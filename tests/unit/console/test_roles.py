@@ -1,4 +1,4 @@
-"""The ready roles: what each lets a user do, and what is said before access changes."""
+"""The permissions of the predefined roles, and previews of access changes."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def ordered(trial: MemoryBackend, action: str, name: str = "alice") -> list[str]
         ("all", ALL),
     ],
 )
-def test_a_role_allows_what_it_says_and_no_more(role: str, allowed: set[str]) -> None:
+def test_a_role_allows_exactly_its_tasks(role: str, allowed: set[str]) -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     ordered(trial, "access.operate")
     ordered(trial, f"access.{role}")
@@ -66,7 +66,7 @@ def test_a_role_allows_what_it_says_and_no_more(role: str, allowed: set[str]) ->
     assert role_of(trial.document, ALICE) == {"none": "nothing"}.get(role, role)
 
 
-def test_who_operates_gives_the_orders_of_every_day() -> None:
+def test_operators_can_run_routine_actions() -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     ordered(trial, "access.operate")
     ordered(trial, "cluster.access-lists", "")
@@ -95,7 +95,7 @@ WRITTEN = [name for name, kind in orders.KINDS.items() if not needs_cluster(kind
 
 
 @pytest.mark.parametrize("action", WRITTEN)
-def test_who_operates_is_offered_what_he_may_do(action: str) -> None:
+def test_operators_are_offered_only_permitted_actions(action: str) -> None:
     document = Document.from_bytes(cluster_with("operate").encode())
     kind, order = orders.KINDS[action], Order(action, NAMES[action.partition(".")[0]])
     own, refusal = TrialAs(document, ALICE), ""
@@ -109,7 +109,7 @@ def test_who_operates_is_offered_what_he_may_do(action: str) -> None:
         assert own.document.version == document.version
 
 
-def test_before_lists_hold_it_is_said_who_may_do_what() -> None:
+def test_enabling_acls_previews_each_users_permissions() -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     assert "ACLs are disabled" in ordered(trial, "access.look")[-1]
     told = ordered(trial, "access.all")
@@ -124,7 +124,7 @@ def test_before_lists_hold_it_is_said_who_may_do_what() -> None:
     assert "run any agent as root" in ordered(trial, "cluster.no-access-lists", "")[0]
 
 
-def test_what_is_no_user_loses_nothing() -> None:
+def test_removing_roles_from_an_unknown_user_fails() -> None:
     trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     for name in ("bob", "web"):
         with pytest.raises(Failure, match="has no ACL entry"):
@@ -140,7 +140,7 @@ def cluster_with(role: str) -> str:
     return trial.document.to_bytes().decode()
 
 
-def test_who_may_only_look_sees_no_button_and_is_refused_by_hand(tmp_path: Path) -> None:
+def test_read_only_users_have_no_buttons_and_are_rejected(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, cluster_with("look"), ALICE_LINE) as here, here.browser() as browser:
             await browser.post("/login", data={"user": "alice", "password": "a"}, headers=FROM_HERE)
@@ -164,7 +164,7 @@ def test_who_may_only_look_sees_no_button_and_is_refused_by_hand(tmp_path: Path)
     asyncio.run(play())
 
 
-def test_who_operates_stops_a_service_and_changes_nothing_else(tmp_path: Path) -> None:
+def test_operators_can_stop_but_not_configure(tmp_path: Path) -> None:
     async def play() -> None:
         async with house(tmp_path, cluster_with("operate"), ALICE_LINE) as here, here.browser() as browser:
             await browser.post("/login", data={"user": "alice", "password": "a"}, headers=FROM_HERE)

@@ -1,4 +1,4 @@
-"""'What if': what would follow is found out on a copy."""
+"""The Simulator and Failure drill pages."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def test_the_loss_of_a_node_is_answered_in_one_sentence(
     assert (tmp_path / "cib.xml").read_text() == document
 
 
-def test_steps_come_to_those_that_there_are_and_can_be_taken_out(tmp_path: Path) -> None:
+def test_events_can_be_added_and_removed(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     one = browser.get("/what-if?kind=operation&task=monitor&name=web&node=n1&becomes=failed")
     assert one.url.query == b"step=operation+web+monitor+failed+n1"
@@ -45,7 +45,7 @@ def test_steps_come_to_those_that_there_are_and_can_be_taken_out(tmp_path: Path)
     assert 'href="/what-if?step=quorum+lost&amp;explain=web"' in two.text
 
 
-def test_programs_ask_the_same(tmp_path: Path) -> None:
+def test_the_api_runs_simulations(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     steps = [{"kind": "node", "name": "n1", "becomes": "lost"}]
     found = browser.post("/api/v1/what-if", json={"steps": steps, "explain": "web"}, headers=HERE).json()
@@ -63,7 +63,7 @@ def test_programs_ask_the_same(tmp_path: Path) -> None:
         ({"kind": "disk", "becomes": "full"}, 400, "disk"),
     ],
 )
-def test_what_is_not_there_can_not_be_supposed(tmp_path: Path, step: dict[str, str], status: int, says: str) -> None:
+def test_invalid_events_are_rejected(tmp_path: Path, step: dict[str, str], status: int, says: str) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     answer = browser.post("/api/v1/what-if", json={"steps": [step]}, headers=HERE)
     assert (answer.status_code, says in answer.json()["title"]) == (status, True), answer.text
@@ -71,7 +71,7 @@ def test_what_is_not_there_can_not_be_supposed(tmp_path: Path, step: dict[str, s
     assert page.status_code in (400, 404)
 
 
-def test_every_loss_is_told_beside_it_and_follows_the_document(tmp_path: Path) -> None:
+def test_the_drill_follows_cib_changes(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", WELL)
     assert 'href="/drill"' in browser.get("/what-if").text
     assert "Every service should survive any single failure" in words(browser.get("/drill").text)

@@ -1,7 +1,4 @@
-"""What people come to the console for, done in a browser from its first page: each list of clicks is all it takes.
-
-Taking back a change is in test_past_versions.py, giving a role in test_phone.py.
-"""
+"""Common administrative tasks in a browser, each with a fixed number of clicks from the Status page."""
 
 from __future__ import annotations
 
@@ -31,7 +28,7 @@ def fill(window: Window, fields: dict[str, str]) -> None:
         window.type(text)
 
 
-def test_what_is_down_and_why_takes_no_tap_and_its_remedy_two(console: Served, window: Window) -> None:
+def test_an_outage_is_explained_at_once_and_cleaned_up_in_two_taps(console: Served, window: Window) -> None:
     window.resize(PHONE)
     console.change(SICK)
     window.wait_for("can't mount /dev/vg/web: no such device")
@@ -42,7 +39,7 @@ def test_what_is_down_and_why_takes_no_tap_and_its_remedy_two(console: Served, w
     assert {type(order) for order in console.here.controller.orders} == {CleanupResource}
 
 
-def test_that_a_lost_node_is_off_takes_two_taps_and_its_name(console: Served, window: Window) -> None:
+def test_manual_confirmation_takes_two_taps_and_the_node_name(console: Served, window: Window) -> None:
     console.change(LOST)
     window.wait_for("web is considered down and is waiting for the fencing of n2")
     clicks(window, "Confirm that n2 is powered off")
@@ -72,7 +69,7 @@ def test_patching_takes_four_clicks_there_and_back(console: Served, window: Wind
     ],
     ids=["move", "stop", "restart", "what if", "last night"],
 )
-def test_the_tasks_of_a_week(console: Served, window: Window, controls: list[str], says: str) -> None:
+def test_routine_tasks(console: Served, window: Window, controls: list[str], says: str) -> None:
     window.resize(DESK)
     window.wait_for("No critical problems")
     clicks(window, *controls)

@@ -1,4 +1,4 @@
-"""Pages that lead through something that takes longer: a node that is lost, and one that is patched."""
+"""The guided pages for an unclean node and for patching."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.unit.console.living import House
 from tests.unit.console.test_emergencies import Person, at_night
 
 
-def test_all_that_one_has_to_know_of_a_lost_node_is_on_one_page(tmp_path: Path) -> None:
+def test_the_fencing_page_explains_and_confirms_an_unclean_node(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         told = await person.opens("/fencing")
         assert "n2 is unclean and may still be running" in told
@@ -30,7 +30,7 @@ def test_all_that_one_has_to_know_of_a_lost_node_is_on_one_page(tmp_path: Path) 
     at_night(tmp_path, LOST, play, tried)
 
 
-def test_levels_are_told_in_their_order(tmp_path: Path) -> None:
+def test_fencing_levels_are_listed_in_order(tmp_path: Path) -> None:
     levels = "".join(
         f'<fencing-level id="l{index}" target="n1" index="{index}" devices="{devices}"/>'
         for index, devices in ((2, "power"), (1, "power,outlet"))
@@ -58,7 +58,7 @@ def test_the_devices_are_tested_from_the_page(tmp_path: Path) -> None:
     at_night(tmp_path, WELL, play)
 
 
-def test_a_node_is_led_out_and_back(tmp_path: Path) -> None:
+def test_patching_goes_through_standby_and_back(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         told = await person.opens("/patching/n1")
         assert "web is down while it moves from n1 to n2" in told
@@ -80,7 +80,7 @@ def test_a_node_is_led_out_and_back(tmp_path: Path) -> None:
     at_night(tmp_path, WELL, play)
 
 
-def test_what_can_not_leave_is_named(tmp_path: Path) -> None:
+def test_patching_lists_resources_that_cannot_move(tmp_path: Path) -> None:
     held = '<primitive id="web" class="ocf" provider="heartbeat" type="Dummy"><meta_attributes id="w"><nvpair id="w1" '
     document = WELL.replace(
         '<primitive id="web" class="ocf" provider="heartbeat" type="Dummy"/>',

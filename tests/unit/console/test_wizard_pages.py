@@ -1,4 +1,4 @@
-"""A service from a few answers; on a cluster that has nothing, fencing comes first."""
+"""Wizards create services, starting with fencing on a new cluster."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def test_a_new_cluster_gets_fencing_then_an_address_then_a_service(tmp_path: Pat
     assert "Fencing configured" in editor.opens("/wizards")
 
 
-def test_a_wizard_makes_what_crm_script_makes(tmp_path: Path) -> None:
+def test_a_wizard_matches_crm_script(tmp_path: Path) -> None:
     editor = Editor(tmp_path / "cib.xml", WELL)
     editor.opens("/wizards/web-ha")
     given = {"id": "shop", "node": "n1", "virtual-ip:ip": "192.0.2.7", "filesystem:device": "/dev/sdb1"}
@@ -58,7 +58,7 @@ def test_a_wizard_makes_what_crm_script_makes(tmp_path: Path) -> None:
         ({"ip": "192.0.2.7"}, "This field is required"),
     ],
 )
-def test_what_is_wrong_is_said_and_what_was_typed_stays(tmp_path: Path, given: dict[str, str], says: str) -> None:
+def test_validation_errors_preserve_input(tmp_path: Path, given: dict[str, str], says: str) -> None:
     editor = Editor(tmp_path / "cib.xml", WELL)
     editor.opens("/wizards/virtual-ip")
     assert says.lower() in editor.presses(SEE, **given).lower()
