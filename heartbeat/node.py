@@ -1,7 +1,7 @@
-"""The messaging layer of one node as one object: detector, membership, quorum, session and supervisor behind one door.
+"""The top-level core of the native cluster stack.
 
-It hands events to the smaller cores, gives what one of them finds out to the others, and says in heartbeats what all
-of them have to say. docs/design/membership.md has the protocol.
+It routes events between the failure detector, membership, quorum, session and supervisor cores, and publishes their
+state in heartbeats. docs/design/membership.md describes the protocol.
 """
 
 from msgspec.structs import replace
@@ -90,7 +90,7 @@ GOODBYE_TIMER = "node.goodbye"
 
 
 class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
-    """The aggregate core. The shell (or the simulator) performs what `handle` returns, in order."""
+    """The native messaging layer's state machine. The I/O shell or the simulator performs its effects."""
 
     def __init__(
         self,
@@ -102,11 +102,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         message_max: int = MESSAGE_BYTES_MAX,
         ties: Tiebreakers = Tiebreakers(),  # noqa: B008
     ) -> None:
-        """`nodes`: those that are configured; they count until a list of nodes with a vote is on disk (`saved`).
+        """Create the core from the configuration and the node's saved state.
 
-        `settings`: what the controller is told of them.
-        `message_max`: the longest message between controllers, in bytes.
-        `ties`: what decides whether this node may go on without the other one of two.
+        The configured `nodes` are the voters until `saved` contains a voter list. `settings` is passed to the
+        controller. `message_max` limits controller messages, in bytes. `ties` configures the two-node tiebreakers.
         """
         super().__init__(name, settings, saved, Promise(name, timing.keepalive_ms, timing.deadtime_ms))
         self._message_max = message_max
@@ -121,30 +120,30 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         self._noted: set[Member | str] = set()
         self._strangers = Strangers()
 
-    # what the shell may look at
+    # state that the I/O shell reads
 
     @property
     def hears(self) -> tuple[Member, ...]:
-        """The peers' lives that were heard within deadtime: those that stream connections are worth while with."""
+        """The peer incarnations from which a heartbeat arrived within deadtime."""
         return self._detector.hears
 
     @property
     def last_words_understood(self) -> bool:
-        """Whether all that may listen know what is said for a life that has ended."""
+        """Whether all known peers support crash announcements."""
         return self._detector.all_understand(UNDERSTANDS_LAST_WORDS)
 
     @property
     def echo_understood(self) -> bool:
-        """Whether all that may listen know an Echo."""
+        """Whether all known peers support `Echo` packets."""
         return self._detector.all_understand(UNDERSTANDS_ECHO)
 
     @property
     def rest_ms(self) -> int:
-        """How long datagrams may wait to be read together; not while a view is being agreed on."""
+        """How long reads may be delayed to batch datagrams. This is 0 during a membership change."""
         return 0 if self._membership.is_agreeing else self._timing.rest_ms(len(self._detector.heard))
 
     def would_lose(self, timer: str, now: Milliseconds) -> bool:
-        """Whether this timer of the detector costs a peer, unless a heartbeat of it comes first."""
+        """Return whether firing this detector timer now would declare a peer lost."""
         heard_at = self._detector.last_heard_of((timer.removeprefix(DETECTOR_TIMERS),))
         return heard_at is not None and now >= heard_at + self._timing.deadtime_ms
 
@@ -155,12 +154,12 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
 
     @property
     def quorum(self) -> Quorum:
-        """What the view is worth."""
+        """The quorum state of the current view."""
         return self._standing.result
 
     @property
     def arbiter_stance(self) -> int:
-        """How this node stands to the arbiter, as far as the other one knows it."""
+        """This node's arbiter mode, as far as the peer has acknowledged it."""
         return self._standing.agreed_stance
 
     @property
@@ -174,10 +173,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
         return [*self._standing.status(now)]
 
-    # the door
+    # event handling
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Take one event; the effects are to be performed in order."""
+        """Handle one event and return the effects to perform, in order."""
         if self._life is Life.OVER:
             return []
         return [*self._dispatch(event, now), *self._tell_news(now), *self._announce(now)]
@@ -221,12 +220,12 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         if self._life is Life.BEGINNING:
             return []
         if name in (HEARTBEAT_TIMER, EARLY_TIMER) and self._membership.is_overdue(now):
-            # Timers that are late come in any order: no heartbeat may speak for a view that is over.
+            # Late timers can fire in any order, and a heartbeat must never advertise an expired view.
             return [*self._timer(BOUND_TIMER, now), *self._timer(name, now)]
         if name == HEARTBEAT_TIMER:
             return [self._heartbeat(now), SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))]
         if name == EARLY_TIMER:
-            return []  # `handle` looks after every event whether there is something new to say
+            return []  # `handle` checks after every event whether an early heartbeat is due
         if name == GOODBYE_TIMER:
             return self._say_goodbye(now)
         if name.startswith(STANDING_TIMERS):
@@ -237,7 +236,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             return self._detector_timer(name.removeprefix(DETECTOR_TIMERS), now)
         return self._membership_effects(self._membership.timer(name, now), now)
 
-    # the node's life
+    # incarnations
 
     def _persisted(self, token: int, now: Milliseconds) -> list[Effect]:
         self._promises.persisted(token)
@@ -255,13 +254,13 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         self._membership = Membership(me, self._timing, self._promises, self._detector, self._voted_before)
         effects: list[Effect] = [SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))]
         effects += self._standing.live(me, self._detector, now)
-        effects += self._converse(LifeChanged(me), now)  # closes the connections of the life before
+        effects += self._converse(LifeChanged(me), now)  # closes the previous incarnation's connections
         self._session = Session(me, self._message_max)
         began = self._membership.begin(self._standing.nodes, self._supervisor.ready, now)
         return [*effects, *self._membership_effects(began, now)]
 
     def _paused(self, duration_ms: Milliseconds, now: Milliseconds) -> list[Effect]:
-        """The others went on without this node: whatever it knows of them, and they of it, is over."""
+        """Start a new incarnation after a long pause, because the peers may have continued without this node."""
         if self._life is not Life.LIVING:
             return []
         reason = f"this node did not run for {duration_ms} ms"
@@ -273,7 +272,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         effects.append(
             Note("warning", "node.paused", f"{reason}; it begins a new life", {"duration_ms": int(duration_ms)})
         )
-        self._membership.leave(now)  # whatever it would still say is not sent: the old life is over
+        self._membership.leave(now)  # discard the effects, because the old incarnation must not send
         self._standing.end_life()
         return [*effects, *self._begin_life()]
 
@@ -286,7 +285,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return [*withdrawal, *self._say_goodbye(now)]
 
     def _say_goodbye(self, now: Milliseconds) -> list[Effect]:
-        """Several times, as one datagram may be lost; without any, the others would wait for deadtime."""
+        """Send the next leave announcement, or exit after the last one.
+
+        It is repeated because the peers would wait for deadtime if a single datagram were lost.
+        """
         if self._life is not Life.LEAVING:
             return []
         if self._goodbyes_left == 0:
@@ -305,7 +307,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         if isinstance(due, SetTimer):
             return [due]
         if due and len(self._detector.heard) > FEW_PEERS:
-            return self._timer(HEARTBEAT_TIMER, now)  # it stands for the next one, which would be work for them all
+            return self._timer(HEARTBEAT_TIMER, now)  # replaces the next regular heartbeat, to reduce load
         return [self._heartbeat(now)] if due else []
 
     def _heartbeat(self, now: Milliseconds) -> SendDatagram:
@@ -322,7 +324,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return beat
 
     def _answers(self, now: Milliseconds) -> tuple[int, ...]:
-        """For each life that is heard, its newest heartbeat, where this node vouches for it."""
+        """Return the sequence number to acknowledge for each reachable peer, or 0 if the peer may be excluded."""
         heard = self._detector.heard
         asked = self._promise.wanted or self._standing.needs_answers
         if not asked and not any(beat.resets_after_ms for beat in heard.values()):
@@ -359,7 +361,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return self._membership_effects(self._membership.packet(packet, now), now)
 
     def _heard_myself(self, sender: Member) -> list[Effect]:
-        """Broadcast and multicast bring back our own; a life that is not ours means two nodes of one name."""
+        """Handle a packet with this node's name. Ignore looped-back packets, and log an error for a duplicate name."""
         if sender.generation <= self._me.generation or sender in self._noted:
             return []
         self._noted.add(sender)
@@ -386,11 +388,11 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         return [*effects, *self._membership_effects(self._membership.heard(heartbeat, changed, now), now)]
 
     def _last_word(self, word: LastWord, now: Milliseconds) -> list[Effect]:
-        """Somebody speaks for a life that has ended.
+        """Handle a crash announcement.
 
-        Of one that left nothing there is nothing to wait for: it is lost now. Not where nodes are fenced, which takes
-        its time, and may find the node back by then; nor before it is empty, since another member may not have heard
-        that it is not.
+        Without fencing, a node that has stopped all resources is declared lost immediately. This does not apply with
+        fencing, which takes time and could hit the restarted node. Nor does it apply while the node is draining,
+        because another member may have missed that announcement.
         """
         if self._detector.is_superseded(word.sender):
             return []
@@ -448,10 +450,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         self._standing.left_view()
         return self._tell_view_lost(reason, now)
 
-    # other nodes and times
+    # reconfiguration
 
     def _reconfigured(self, event: Reconfigured, now: Milliseconds) -> list[Effect]:
-        """As at a start, ha.cf says who has a vote only until a majority of its nodes has met."""
+        """Apply a reloaded ha.cf. Its node list defines the voters only until the cluster first has a majority."""
         self._configured = event.nodes
         if event.pings is not None:
             self._standing.asks_addresses(event.pings)
@@ -500,7 +502,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
                 return self._reset(reason)
 
     def _members_states(self) -> list[tuple[Member, PeerState]]:
-        """What members say of their crmd. One that was not ready when it was heard last said it before it joined."""
+        """Return each member's reported controller state, ignoring heartbeats sent before the member was ready."""
         heard = self._detector.heard
         return [
             (member, heard[member.name].controller)

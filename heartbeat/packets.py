@@ -1,7 +1,7 @@
-"""The datagrams of membership: what nodes tell each other about who is there, and how they agree on a view.
+"""The datagrams of the native membership protocol: heartbeats, view agreement and link probes.
 
-Every datagram is authenticated and guarded against replay by the shell before it comes here. The cores do not rely on
-the latter alone: a repeated, late or reordered packet of this module changes nothing (docs/design/membership.md).
+The I/O shell authenticates every datagram and rejects replays. The cores do not depend on that replay protection:
+duplicate, late or reordered packets are harmless (docs/design/membership.md).
 """
 
 from typing import Literal
@@ -12,75 +12,85 @@ from heartbeat.file_changes import NarrowPath
 from heartbeat.messages import Engine, Member, PeerState, View
 
 NodeStatus = Literal["starting", "active", "leaving"]
-"""Not yet (or no more) in a view; in a view; saying goodbye: in no view from now on, and nothing runs here."""
+"""A node's status: not in a view, in a view, or leaving cleanly after stopping its resources."""
 
 
 UNDERSTANDS_LAST_WORDS = 1
 UNDERSTANDS_IPV6 = 2
-"""And the packets by which sizes are tried."""
+"""The feature level that adds IPv6 and MTU probes."""
 UNDERSTANDS_ECHO = 3
 UNDERSTANDS_ENGINES = 4
 
 NO_ARBITER, COUNTS_ON_ARBITER, WITHOUT_ARBITER = 0, 1, 2
-"""How a node stands to the arbiter (`heartbeat.tiebreak`): it has none, and goes on alone as without one; it goes on
-alone only by its vote; it does not hear it, and does without where the other node does."""
+"""A node's arbiter mode (`heartbeat.tiebreak`).
+
+- NO_ARBITER: no arbiter is configured.
+- COUNTS_ON_ARBITER: the node continues alone only with the arbiter's vote.
+- WITHOUT_ARBITER: the arbiter is unreachable, and the node does not require its vote if the peer reports the same.
+"""
 
 
 class ViewId(msgspec.Struct, frozen=True, order=True, array_like=True):
-    """The short name of a view. The coordinator is the node that proposed it."""
+    """Identifies a view by its number and the node that proposed it."""
 
     number: int
     coordinator: str
 
 
 def view_id(view: View) -> ViewId:
-    """The short name of this view."""
+    """Return the identifier of a view."""
     return ViewId(view.number, view.coordinator)
 
 
 class Heartbeat(msgspec.Struct, frozen=True, tag="h", array_like=True):
-    """Sent to all every keepalive, and at once when what it says changes."""
+    """A node's state, sent to all peers every keepalive interval and whenever it changes."""
 
     sender: Member
     sequence: int
-    """Grows within a generation; an older heartbeat that arrives late is ignored."""
+    """Increases within a generation, so that a late heartbeat can be ignored."""
     status: NodeStatus
     view: ViewId | None
     """The view that the sender has installed and not left."""
     view_size: int
-    """How many members that view has (0: none)."""
+    """The number of members in the sender's view, or 0."""
     installed: int
-    """The highest view number that this life has installed: with `view` it says that a view was left."""
+    """The highest view number that this incarnation has installed. With `view`, it shows whether a view was left."""
     voted: int
     """The highest view number that the sender has voted for."""
     hears: tuple[Member, ...]
-    """The lives that the sender heard within deadtime, sorted by name."""
+    """The incarnations from which the sender received a heartbeat within deadtime, sorted by name."""
     ready: bool
-    """The sender asks to be in a view: its executor is empty, or what it runs is known."""
+    """Whether the sender can join a view. Its executor must run no resources or know the state of all of them."""
     controller: PeerState
-    """How the sender's crmd is."""
+    """The state of the sender's controller."""
     understands: int = 0
-    """The newest kind of packet that the sender knows: one of UNDERSTANDS_…, or none beside those of the agreement.
-    One that not all who listen know is not sent."""
+    """The sender's feature level: an UNDERSTANDS_* constant, or 0.
+
+    A packet type is sent only if all receivers support it.
+    """
     resets_after_ms: int = 0
-    """The sender resets itself when its watchdog was not fed for so long, and feeds it only while enough nodes vouch
-    for it (`heartbeat.quorum.self_reset`); 0: it promises nothing."""
+    """The timeout of the watchdog with which the sender promises to reset itself when isolated, or 0.
+
+    See `heartbeat.quorum.self_reset`.
+    """
     answers: tuple[int, ...] = ()
-    """For each life in `hears` the sequence of its newest heartbeat; 0 where the sender may be going on without it.
-    Empty while nobody needs it."""
+    """The latest sequence number received from each peer in `hears`, or 0 if the sender may be excluding that peer.
+
+    Empty unless watchdog fencing or an arbiter needs these acknowledgements.
+    """
     arbiter: int = NO_ARBITER
     """NO_ARBITER, COUNTS_ON_ARBITER or WITHOUT_ARBITER."""
     reaches: bool = False
-    """An address of ha.cf's `ping` lines answered the sender lately."""
+    """Whether a ping address replied to the sender recently."""
     quorate: bool = False
     """The sender's view has quorum."""
     oldest: int = 1
     newest: int = 1
-    """The versions of the protocol that the sender speaks (`heartbeat.views.versions`)."""
+    """The upper end of the range of protocol versions that the sender supports (`heartbeat.views.versions`)."""
 
     @property
     def is_goodbye(self) -> bool:
-        """Whether the sender has stopped what it ran, and leaves."""
+        """Whether this is a leave announcement from a node that has stopped its resources."""
         return self.status == "leaving"
 
 
@@ -90,27 +100,35 @@ class Propose(msgspec.Struct, frozen=True, tag="p", array_like=True):
     sender: Member
     view: View
     origins: tuple[int, ...]
-    """For each member, in order, the number of the view that it comes from (0: none). A member accepts only when its
-    own is right, so that all know who comes from their view without a gap."""
+    """The number of each member's previous view, or 0.
+
+    A member accepts only if its own entry is correct, so every node knows which members stayed with it.
+    """
     asks: tuple[str, ...] = ()
-    """Whose votes are missing, where some are there. On a link to all each vote that is repeated is work for all."""
+    """In a retransmission, the members whose votes are missing. The others do not reply again, which reduces load."""
 
 
 class Accept(msgspec.Struct, frozen=True, tag="a", array_like=True):
-    """A member's vote. It was on disk before this was sent; it is the only one for this number in all its lives."""
+    """A member's vote for a view. It is stored on disk first, so a node never votes twice for one view number."""
 
     sender: Member
     view: ViewId
 
 
 RefusalReason = Literal["number", "busy", "unheard", "origin", "worse", "unwilling"]
-"""Why a member does not vote: the number is not above all it voted for; it waits for another proposal's outcome; it
-does not hear every member; it does not come from the view that the proposal says; it sees a better view, or would have
-to drop members of its own view for an outsider's; it does not want to be in a view."""
+"""The reason why a node rejects a proposed view.
+
+- number: it has already voted for this or a higher number.
+- busy: it is waiting for the outcome of another proposal.
+- unheard: it does not receive heartbeats from every proposed member.
+- origin: the proposal has the wrong previous view for it.
+- worse: it sees a better view, or an outsider's proposal would split its current view.
+- unwilling: it is not ready to join, or admits no new members.
+"""
 
 
 class Refuse(msgspec.Struct, frozen=True, tag="r", array_like=True):
-    """A member does not vote for this view."""
+    """A node's rejection of a proposed view."""
 
     sender: Member
     view: ViewId
@@ -120,14 +138,14 @@ class Refuse(msgspec.Struct, frozen=True, tag="r", array_like=True):
 
 
 class Withdraw(msgspec.Struct, frozen=True, tag="w", array_like=True):
-    """The coordinator gave up this proposal and will never install it: its voters need not wait for the outcome."""
+    """The coordinator has abandoned a proposal and will never install it, so its voters can stop waiting."""
 
     sender: Member
     view: ViewId
 
 
 class Install(msgspec.Struct, frozen=True, tag="i", array_like=True):
-    """Second phase: all members voted for this view. A heartbeat that shows the view says the same."""
+    """Second phase: all members voted for the view. A heartbeat that advertises the view has the same effect."""
 
     sender: Member
     view: ViewId
@@ -136,59 +154,59 @@ class Install(msgspec.Struct, frozen=True, tag="i", array_like=True):
 AgreementPacket = Propose | Accept | Refuse | Withdraw | Install
 
 Remains = Literal["emptying", "empty", "failed"]
-"""What a life left running on its node: something that is being stopped; nothing; something that nobody stops."""
+"""The state of a crashed node's resources: being stopped, all stopped, or not all stopped and abandoned."""
 
 
 class LastWord(msgspec.Struct, frozen=True, tag="l", array_like=True):
-    """Said for a life whose process has died, by the one that it left for that. It is no sign of life."""
+    """A crash announcement, sent by a helper after the heartbeat daemon died. It does not count as a heartbeat."""
 
     sender: Member
     remains: Remains
     holds_ms: int
-    """How long `emptying` holds unless it is said again."""
+    """How long an `emptying` announcement remains valid unless it is repeated."""
 
 
 Packet = Heartbeat | Propose | Accept | Refuse | Withdraw | Install | LastWord
 
 
 class SizeProbe(msgspec.Struct, frozen=True, tag="s", array_like=True):
-    """Says by its arrival that packets of its size get through on a link (`heartbeat.network.link_mtu`)."""
+    """A padded packet whose arrival shows that a link carries packets of its size (`heartbeat.network.link_mtu`)."""
 
     sender: Member
     padding: bytes
 
 
 SizeWish = Literal["whole", "steps", "steps now"]
-"""Which probes a node needs: whole packets; smaller ones too; those, and without the usual pause."""
+"""The MTU probes that a node requests: full-size only, smaller sizes too, or smaller sizes at a faster rate."""
 
 
 class SizeReport(msgspec.Struct, frozen=True, tag="t", array_like=True):
-    """Follows the probes of one round."""
+    """A small packet that ends a round of MTU probes and carries the sender's own results."""
 
     sender: Member
     whole: int
-    """The size of the largest of them."""
+    """The size of the largest probe in the round."""
     wish: SizeWish
     narrow: tuple[NarrowPath, ...]
-    """Whose whole packets do not come to the sender."""
+    """The peers whose full-size probes do not reach the sender."""
 
 
 SizePacket = SizeProbe | SizeReport
-"""They are about one link, and no sign of life: membership never sees them."""
+"""The packets used for MTU probing. They never reach the membership core and do not count as heartbeats."""
 
 
 class Echo(msgspec.Struct, frozen=True, tag="e", array_like=True):
-    """Is sent back at once by the node that it names (`heartbeat.daemon.time_meter`). It is no sign of life."""
+    """A request or reply that measures the round-trip time to a peer. It does not count as a heartbeat."""
 
     sender: Member
     to: str
     asked_at_us: int
-    """By the clock of the node that asks."""
+    """The time of the request, on the requester's clock."""
     is_answer: bool
 
 
 class OtherEngine(msgspec.Struct, frozen=True, tag="o", array_like=True):
-    """Answers a heartbeat that came to a node which runs on another engine. It is no sign of life."""
+    """The reply to a heartbeat that reached a node which uses the other cluster stack. It is not a heartbeat itself."""
 
     sender: Member
     to: Member

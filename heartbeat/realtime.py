@@ -1,4 +1,4 @@
-"""What the system may grant so that heartbeats are never late: locked memory and a real-time class; and its clocks."""
+"""Memory locking and real-time scheduling, which keep heartbeats on time, and the daemon's clocks."""
 
 import ctypes
 import os
@@ -16,12 +16,15 @@ _LARGE_BLOCK_BYTES = 256 * 1024
 
 
 def boot_clock() -> Milliseconds:
-    """CLOCK_BOOTTIME: goes on while the machine is suspended, and is not set by anybody."""
+    """Return CLOCK_BOOTTIME in milliseconds. This clock is monotonic and includes time spent suspended."""
     return Milliseconds(time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000)
 
 
 def starved_ms(pid: int) -> int:
-    """The time of its main thread on a run queue (the kernel's sched-stats.rst); 0 where the kernel does not count."""
+    """Return how long a process's main thread has waited for a CPU, or 0 if unknown.
+
+    See the kernel's sched-stats.rst.
+    """
     try:
         with open(f"/proc/{pid}/schedstat", "rb") as file:
             return int(file.read().split()[1]) // 1_000_000
@@ -30,14 +33,15 @@ def starved_ms(pid: int) -> int:
 
 
 def keep_small() -> None:
-    """Give the memory of large messages back at once, instead of keeping it (locked) for the next ones."""
+    """Make malloc return large blocks to the system immediately, so that they do not stay locked in memory."""
     ctypes.CDLL(None).mallopt(_M_MMAP_THRESHOLD, _LARGE_BLOCK_BYTES)
 
 
 def become_realtime(priority: int | None) -> list[Note]:
-    """Lock memory and take a real-time class; what is refused is told, once, and the process goes on.
+    """Lock memory and enable real-time scheduling. Return a warning for each step that fails.
 
-    Neither is inherited: locks end with fork, and SCHED_RESET_ON_FORK gives children (and threads) the usual class.
+    Child processes inherit neither: memory locks end at fork, and SCHED_RESET_ON_FORK restores normal scheduling for
+    children and threads.
     """
     notes: list[Note] = []
     refused = _lock_memory()
@@ -51,7 +55,7 @@ def become_realtime(priority: int | None) -> list[Note]:
 
 
 def take_realtime_class(priority: int) -> str:
-    """For the thread that calls it; the reason why not, or an empty string."""
+    """Enable real-time scheduling for the calling thread. Return an error message, or an empty string on success."""
     try:
         os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(priority))
     except OSError as error:
@@ -60,10 +64,10 @@ def take_realtime_class(priority: int) -> str:
 
 
 def _lock_memory() -> str:
-    """Lock each page as it comes into use; the reason why not, or an empty string."""
+    """Lock each page into memory on first use. Return an error message, or an empty string on success."""
     soft, _ = resource.getrlimit(resource.RLIMIT_MEMLOCK)
     if os.geteuid() != 0 and soft != resource.RLIM_INFINITY:
-        return f"the limit is {soft} bytes"  # with a limit, a later allocation would fail instead of not being locked
+        return f"the limit is {soft} bytes"  # allocations beyond the limit would fail
     libc = ctypes.CDLL(None, use_errno=True)
     if libc.mlockall(_MCL_CURRENT | _MCL_FUTURE | _MCL_ONFAULT) != 0:
         return os.strerror(ctypes.get_errno())

@@ -1,4 +1,4 @@
-"""Sends and takes the probes of `heartbeat.network.link_mtu` on all links, and tells what they show."""
+"""Send and receive the MTU probes of `heartbeat.network.link_mtu` on all links, and log the results."""
 
 import asyncio
 import contextlib
@@ -17,11 +17,11 @@ from ipc.note import Note
 from ipc.units import Milliseconds
 
 _PADDING_MIN = 256
-"""From here on its length takes the same number of bytes on the wire."""
+"""The smallest padding. From this size on, its length prefix has a constant size on the wire."""
 
 
 class LinkProbes:
-    """Keeps `UdpLink.narrow` true; every change of it is told once."""
+    """Keeps each link's list of MTU black holes up to date, and logs each change once."""
 
     def __init__(
         self,
@@ -31,19 +31,19 @@ class LinkProbes:
         note: Callable[[Note], None],
         changed: Callable[[], None],
     ) -> None:
-        """`changed` is called after something else is known of a path."""
+        """`changed` is called whenever the known MTU of a path changes."""
         self._name = name
         self._watch = watch
         self._seal = seal
         self._note = note
         self._changed = changed
         self.me: Member | None = None
-        """This node's life; without one nothing is sent."""
+        """This node's incarnation. No probes are sent while it is None."""
         self._sizes: dict[str, LinkSizes] = {}
         self._timer: asyncio.TimerHandle | None = None
 
     def begin(self) -> None:
-        """Send from now on. It is looked as often as rounds can follow each other."""
+        """Send any probes that are due, and schedule the next check after the shortest probe interval."""
         now, nodes = boot_clock(), len(self._watch.nodes)
         self._sizes = {link.name: self._of(link) for link in self._watch.links}
         for link in self._watch.links:
@@ -56,12 +56,12 @@ class LinkProbes:
         self._timer = asyncio.get_running_loop().call_later((round_ms(nodes) // HURRY + 1) / 1000, self.begin)
 
     def close(self) -> None:
-        """Send nothing any more."""
+        """Stop sending probes."""
         if self._timer is not None:
             self._timer.cancel()
 
     def came(self, link: UdpLink, packet: SizeProbe | SizeReport, length: int, address: str) -> None:
-        """An authenticated datagram of so many bytes came from there."""
+        """Handle an authenticated probe or report of `length` bytes from `address`."""
         if isinstance(packet, SizeProbe):
             self._of(link).probe_came(packet.sender.name, length + _headers(address), boot_clock())
         else:
@@ -79,7 +79,7 @@ class LinkProbes:
         if self.me is None or empty is None:
             return
         unpadded = len(empty) - _PADDING_MIN + _headers(link.heard[to[0]].address)
-        with contextlib.suppress(OSError):  # the interface is gone, which is told elsewhere
+        with contextlib.suppress(OSError):  # a missing interface is reported elsewhere
             probes, report = sizes.round(self.me, mtu_of(link.device, link.plan.family), to, now)
             with uncut(link.socket):
                 for size, names in probes:
@@ -89,7 +89,10 @@ class LinkProbes:
                 self._put(link, report, to)
 
     def _receivers(self, link: UdpLink, sizes: LinkSizes, now: Milliseconds) -> tuple[str, ...]:
-        """Those who are there, and know probes. An earlier version would take them for damaged packets."""
+        """Return the active peers to probe.
+
+        Older versions must receive no probes, which they would report as corrupt.
+        """
         there = sorted({*self._watch.heard_lately(link, now), *sizes.peers} & link.heard.keys())
         knowing = tuple(name for name in there if self._watch.knows_ipv6.get(name))
         return knowing if link.directed or len(knowing) == len(there) else ()

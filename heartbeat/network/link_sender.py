@@ -1,4 +1,4 @@
-"""Sending on a link of ha.cf without being the process that listens there."""
+"""Send on a cluster link from a process other than the daemon, such as the crash announcer."""
 
 import socket
 
@@ -9,13 +9,16 @@ from heartbeat.network.links import UdpLink, aim_multicast, set_multicast, udp_s
 
 
 def way_of(link: UdpLink) -> LinkTarget:
-    """What another process needs to know, to reach those whom this link reaches."""
+    """Return the interface and destinations that another process needs in order to send on a link."""
     line = link.plan.lines[0]
     return LinkTarget(link.device, link.reaches, line.ttl if isinstance(line, Mcast) else 1)
 
 
 def open_way(way: LinkTarget) -> socket.socket:
-    """A socket to send with. It has a port of its own: what comes for the link is its successor's. Raises OSError."""
+    """Open a send-only socket for a link.
+
+    It uses its own port, so that a restarted daemon receives the link's traffic. Raises OSError.
+    """
     sock = udp_socket(way.device, family_of(way.targets[0][0]) if way.targets else socket.AF_INET)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)

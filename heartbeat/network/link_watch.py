@@ -1,4 +1,4 @@
-"""The open links of the daemon: read from, sent on, renewed when an interface came back, and told about when silent."""
+"""Send and receive on the daemon's links, reopen them after interface changes, and log link failures."""
 
 import asyncio
 from collections.abc import Callable
@@ -11,33 +11,33 @@ from ipc.units import Milliseconds
 
 
 class LinkWatch:
-    """Knows what people were told of each link; every change is told once."""
+    """Manages the open links and logs each change in their state once."""
 
     def __init__(
         self, silent_after: Milliseconds, receive: Receive, note: Callable[[Note], None], renewed: Callable[[], None]
     ) -> None:
-        """`receive` gets each datagram; `renewed` is called after links got new sockets, or were closed."""
+        """`receive` is called for each datagram, and `renewed` after links were reopened or closed."""
         self.silent_after = silent_after
         self._receive = receive
         self._note = note
         self._renewed = renewed
         self.links: list[UdpLink] = []
         self.nodes: tuple[str, ...] = ()
-        """Those of ha.cf."""
+        """The nodes listed in ha.cf."""
         self.knows_ipv6: dict[str, bool] = {}
-        """By peer, as its newest heartbeat says."""
+        """Whether each peer supports IPv6, according to its latest heartbeat."""
         self.rest_ms = 0
-        """After datagrams were read, the next ones wait so long, and are read together."""
+        """The delay after a read, so that the following datagrams are read as one batch."""
         self._resting: dict[UdpLink, asyncio.TimerHandle] = {}
         self._lacking: list[str] = []
-        """The settings of the system that larger buffers need."""
+        """The sysctl settings that are needed for sufficiently large socket buffers."""
         self._failing: set[str] = set()
         """Links on which sending fails."""
         self._hears: dict[tuple[str, str], bool] = {}
-        """(link, peer) -> whether the peer is heard there."""
+        """Whether packets are arriving, by (link, peer)."""
 
     def begin(self, links: list[UdpLink], nodes: tuple[str, ...]) -> None:
-        """Read from these links from now on, too, in a cluster of these nodes."""
+        """Start reading from additional links, and size all socket buffers for the given nodes."""
         self.links, self.nodes = [*self.links, *links], nodes
         self._fit_buffers()
         for link in links:
@@ -60,7 +60,7 @@ class LinkWatch:
         self._resting[link] = asyncio.get_running_loop().call_later(self.rest_ms / 1000, self._end_rest, link)
 
     def _end_rest(self, link: UdpLink) -> None:
-        """While something has come each time, one rest follows the other."""
+        """Read the batched datagrams. Continue batching for as long as each read returns some."""
         self._resting.pop(link).cancel()
         if link.receive(self._receive) and self.rest_ms:
             self._rest(link)
@@ -68,7 +68,7 @@ class LinkWatch:
             self._listen(link)
 
     def catch_up(self) -> None:
-        """Read at once what waits only for the end of a rest."""
+        """Immediately read all datagrams that batching has delayed."""
         for link in list(self._resting):
             self._end_rest(link)
 
@@ -101,8 +101,10 @@ class LinkWatch:
                 self._note(Note("warning", "link.send_failed", text, {"link": link.name}))
 
     def heard(self, link: UdpLink, peer: str, address: str, now: Milliseconds, *, hears_me: bool | None) -> None:
-        """An authenticated datagram of this peer came on this link. `hears_me`: whether it says so; None: it does not
-        speak of that."""
+        """Record an authenticated datagram from a peer.
+
+        `hears_me` is whether the peer reports receiving this node's heartbeats, or None if the packet does not say.
+        """
         before = link.heard.get(peer)
         heard = link.heard[peer] = LastHeard(address, now)
         if link.directed:
@@ -114,10 +116,10 @@ class LinkWatch:
         self._tell(link, peer, hears=True)
 
     def _answer(self, link: UdpLink, peer: str, before: LastHeard | None, heard: LastHeard) -> None:
-        """Who comes from an address that ha.cf does not name is answered there.
+        """Add a peer's source address as a destination if ha.cf does not list it.
 
-        So a node that has got another address, or was off while ha.cf changed, and those that know it better hear each
-        other. Not at the first word: a node may have several addresses, and be reached by the one that is named.
+        This keeps nodes connected after an address change, or if one has an outdated ha.cf. The address is not added on
+        the first packet, because a peer with several addresses may be reachable at the configured one.
         """
         if (heard.address, link.port) in link.targets:
             link.guests.pop(peer, None)
@@ -128,25 +130,25 @@ class LinkWatch:
             link.guests[peer] = heard.address
 
     def heard_lately(self, link: UdpLink, now: Milliseconds) -> tuple[str, ...]:
-        """The peers that are not silent there."""
+        """Return the peers from which a packet arrived on the link within deadtime."""
         return link.peers_heard(Milliseconds(now - self.silent_after))
 
     @property
     def only_ipv4(self) -> tuple[str, ...]:
-        """The peers whose version knew nothing else when they were heard last, while a link could lead to them."""
+        """The peers that did not support IPv6 when last seen. Empty if no IPv4 link is open."""
         if all(link.plan.is_ipv6 for link in self.links):
             return ()
         return tuple(sorted(name for name, knows in self.knows_ipv6.items() if not knows))
 
     def is_peers_address(self, address: str) -> bool:
-        """Whether a peer was heard from there."""
+        """Return whether any peer's packets came from this address."""
         links = [link for link in self.links if zone_of(address) in ("", link.device)]
         return any(heard.address == without_zone(address) for link in links for heard in link.heard.values())
 
     def look(self, now: Milliseconds) -> None:
-        """From time to time: renew links whose interface came back, and tell which peers are silent where.
+        """Reopen stale links, log silent peers and close retired links. Call this periodically.
 
-        (With a second link, nothing else shows that the first is dead, until it is needed.)
+        With redundant links, the failure of one would otherwise go unnoticed until it is needed.
         """
         self._renew()
         for link in self.links:
@@ -158,9 +160,9 @@ class LinkWatch:
         self._let_go(now)
 
     def _let_go(self, now: Milliseconds) -> None:
-        """Close links that ha.cf does not name any more, once nobody is heard there alone.
+        """Close each link that was removed from ha.cf once all its peers are reachable on other links.
 
-        The nodes get a new ha.cf one after the other: until the last has it, the old links are all that they share.
+        Nodes reload one at a time, so an old link may be their only connection until the last one has reloaded.
         """
         retired = [link for link in self.links if link.retired]
         if not retired:
@@ -188,7 +190,7 @@ class LinkWatch:
             self._note(Note("warning", "link.silent", f"{peer} is not heard on {link.name} any more", fields))
 
     def _renew(self) -> None:
-        """An interface that was taken away and came back (or got its address late) needs new sockets."""
+        """Reopen the sockets of interfaces that were recreated or have a new address."""
         renewed = False
         for link in self.links:
             if not link.is_stale():

@@ -1,4 +1,4 @@
-"""Datagrams on the links of ha.cf: sockets, interfaces, and who was heard where."""
+"""UDP sockets for the links in ha.cf, and the addresses at which peers were last seen."""
 
 import contextlib
 import errno
@@ -24,47 +24,49 @@ _IP_PKTINFO = 8
 _MULTICAST_ALL = {socket.AF_INET: (socket.IPPROTO_IP, 49), socket.AF_INET6: (socket.IPPROTO_IPV6, 29)}
 _RECEIVE_BYTES = 65_536
 _RECEIVE_AT_ONCE = 64
-"""So many datagrams are taken before other things get their turn."""
+"""The maximum number of datagrams read before returning to the event loop."""
 
 Receive = Callable[["UdpLink", bytes, tuple[str, int]], None]
 
 
 class LinkError(OSError):
-    """A link of ha.cf can't be used on this machine; the message names it and what to do."""
+    """A link in ha.cf cannot be used on this machine. The message names the link and the cause."""
 
 
 @dataclass(slots=True)
 class LastHeard:
-    """Where and when a peer was last heard on a link."""
+    """The source address and time of a peer's last packet on a link."""
 
     address: str
     at: Milliseconds
     unheard_since: Milliseconds | None = None
-    """Since when it says that it does not hear this node."""
+    """The time since which the peer has reported that it receives no heartbeats from this node."""
 
 
 @dataclass(frozen=True, slots=True)
 class LinkPlan:
-    """What ha.cf says of one link, with its names looked up: all ucast lines of one device, port and family are one."""
+    """A configured link with resolved addresses. `ucast` lines with the same device, port and family form one link."""
 
     lines: tuple[Link, ...]
     addresses: tuple[str, ...] = ()
-    """Those of the ucast lines."""
+    """The resolved addresses of the `ucast` lines."""
 
     @property
     def is_ipv6(self) -> bool:
-        """Of which family it is."""
+        """Whether the link uses IPv6."""
         line = self.lines[0]
         return is_ipv6(line.group) if isinstance(line, Mcast) else any(map(is_ipv6, self.addresses))
 
     @property
     def family(self) -> socket.AddressFamily:
-        """The same, for sockets."""
+        """The link's socket address family."""
         return socket.AF_INET6 if self.is_ipv6 else socket.AF_INET
 
     def ipv6_ends(self) -> list[str]:
-        """The addresses that this node may have on a link of IPv6 now. Where a link-local one does, it is that: no
-        service brings one along, or takes it away."""
+        """Return the local addresses that suit this IPv6 link.
+
+        A link-local address is preferred if it reaches all peers, because resources never add or remove one.
+        """
         line = self.lines[0]
         if isinstance(line, Mcast):
             is_routed = line.ttl > 1 and not line.group.startswith("2:", 3)  # the fourth digit is the scope
@@ -75,40 +77,40 @@ class LinkPlan:
 
 @dataclass(slots=True, eq=False)
 class UdpLink:
-    """One link that is open. Its addresses have no zone: that is its device."""
+    """An open UDP link. Its addresses are stored without a zone, which is always the link's device."""
 
     name: str
     device: str
     port: int
     local: str
-    """This node's address there: where streams listen; empty when the device has none."""
+    """The local address, on which TCP streams are accepted. Empty if the device has no address."""
     socket: socket.socket
     targets: tuple[tuple[str, int], ...]
-    """Where datagrams to all go."""
+    """The configured destinations for datagrams to all nodes."""
     directed: bool
-    """Peers can be reached one by one (ucast)."""
+    """Whether this is a unicast link, on which peers can be addressed individually."""
     index: int
-    """The interface's number in the kernel; a device that is made anew has another one."""
+    """The kernel's interface index, which changes if the device is recreated."""
     plan: LinkPlan
     bind: str | None = None
-    """See `open_links`."""
+    """The local address given with `--bind`, if any."""
     heard: dict[str, LastHeard] = field(default_factory=dict)
     guests: dict[str, str] = field(default_factory=dict)
-    """Peers that are answered at an address that ha.cf does not name (`heartbeat.network.link_watch`)."""
+    """The learned addresses of peers, where ha.cf does not list them (`heartbeat.network.link_watch`)."""
     narrow: dict[str, NarrowPath] = field(default_factory=dict)
-    """Peers to or from whom whole packets do not get through (`heartbeat.network.link_probes`)."""
+    """The MTU black holes on this link, by peer (`heartbeat.network.link_probes`)."""
     retired: bool = False
-    """ha.cf does not name it any more; it stays as long as it is needed."""
+    """Whether the link was removed from ha.cf. It stays open while a peer depends on it."""
 
     @property
     def reaches(self) -> tuple[tuple[str, int], ...]:
-        """Where datagrams to all go, guests included."""
+        """The configured and learned destinations for datagrams to all nodes."""
         if not self.guests:
             return self.targets
         return (*self.targets, *((address, self.port) for address in dict.fromkeys(self.guests.values())))
 
     def send(self, data: bytes, to: tuple[str, ...]) -> OSError | None:
-        """Send to these peers (empty: to all); never waits. The error of the last failed send, if one failed."""
+        """Send to the peers in `to`, or to all if it is empty, without blocking. Return the last error, if any."""
         targets = self.reaches
         if to and self.directed and all(name in self.heard for name in to):
             targets = tuple((self.heard[name].address, self.port) for name in to)
@@ -121,14 +123,14 @@ class UdpLink:
         return failed
 
     def _send_to(self, data: bytes, target: tuple[str, int]) -> None:
-        """From this node's own address, where it is known: peers connect to where a datagram came from.
+        """Send a datagram from the link's local address, because peers open TCP streams to the source address.
 
-        By itself the kernel takes the address of the narrowest route, which may be that of a service; with IPv6 also
-        the newest one, or a temporary one.
+        The kernel would otherwise use the address of the most specific route, which may be a virtual IP. With IPv6 it
+        may also choose the newest or a temporary address.
         """
         if self.socket.family == socket.AF_INET6:
             place = (*target, 0, self.index)
-            with contextlib.suppress(OSError):  # the address is gone: any other is better than silence
+            with contextlib.suppress(OSError):  # if the address is gone, fall back to any source address
                 source = socket.inet_pton(socket.AF_INET6, self.local) + struct.pack("@i", self.index)
                 self.socket.sendmsg([data], [(socket.IPPROTO_IPV6, socket.IPV6_PKTINFO, source)], 0, place)
                 return
@@ -142,32 +144,31 @@ class UdpLink:
         self.socket.sendto(data, target)
 
     def receive(self, give: Receive) -> int | None:
-        """Take what is there, at most _RECEIVE_AT_ONCE datagrams. Returns how many; None where that was not all."""
+        """Read a limited batch of pending datagrams. Return their number, or None if more may be pending."""
         for count in range(_RECEIVE_AT_ONCE):
             try:
                 data, source = self.socket.recvfrom(_RECEIVE_BYTES)
             except (BlockingIOError, InterruptedError):
                 return count
             except OSError:
-                continue  # an ICMP error of an earlier send (connection refused): the peer is not there yet
+                continue  # an ICMP error from an earlier send to a peer that is not running
             give(self, data, source[:2])
         return None
 
     def peers_heard(self, since: Milliseconds) -> tuple[str, ...]:
-        """The peers heard on this link since then, sorted."""
+        """Return the sorted names of the peers whose packets arrived on this link since the given time."""
         return tuple(sorted(name for name, heard in self.heard.items() if heard.at >= since))
 
     def narrow_paths(self) -> tuple[NarrowPath, ...]:
-        """Sorted by peer."""
+        """Return the link's MTU black holes, sorted by peer."""
         return tuple(self.narrow[name] for name in sorted(self.narrow))
 
     def is_stale(self) -> bool:
-        """Whether the device was made anew, or got its address or another one since: then the socket leads nowhere, or
-        streams are waited for where nobody comes."""
+        """Return whether the link must be reopened because its interface was recreated or its address changed."""
         try:
             index = socket.if_nametoindex(self.device)
         except OSError:
-            return False  # it is not there at all; nothing can be opened yet
+            return False  # the interface is missing, so the link cannot be reopened yet
         if index != self.index:
             return True
         if self.plan.is_ipv6:
@@ -176,7 +177,7 @@ class UdpLink:
         return not (self.local and is_local(self.local)) and bool(ipv4_address(self.device))
 
     def renew(self) -> None:
-        """Take a new socket on the device as it is now. Raises LinkError; then everything is as before."""
+        """Replace the link's socket with a new one. If this raises LinkError, nothing has changed."""
         new = _open(self.plan, self.bind)
         self.socket.close()
         self.socket, self.index = new.socket, new.index
@@ -188,15 +189,15 @@ class UdpLink:
 
 
 def open_links(links: tuple[Link, ...], bind: str | None) -> list[UdpLink]:
-    """Open every link. `bind`: this node's own address on ucast links, where several nodes share a machine.
+    """Open all links. `bind` is the local unicast address if several nodes share a machine.
 
-    Raises LinkError; then nothing is left open.
+    If this raises LinkError, no link is left open.
     """
     return open_planned(planned(links), bind)
 
 
 def open_planned(plans: Iterable[LinkPlan], bind: str | None, names: Iterable[str] = ()) -> list[UdpLink]:
-    """As `open_links`. `names` are taken by links that are open already."""
+    """Open the planned links, giving them names that differ from the `names` of links already open."""
     opened: list[UdpLink] = []
     with contextlib.ExitStack() as undo:
         for plan in plans:
@@ -208,9 +209,9 @@ def open_planned(plans: Iterable[LinkPlan], bind: str | None, names: Iterable[st
 
 
 def planned(links: Sequence[Link]) -> list[LinkPlan]:
-    """The links of these lines; those of `ucast` come last. Names are looked up. Raises LinkError."""
+    """Resolve host names and group ha.cf lines into links, with unicast links last. Raises LinkError."""
     found = {link: address_of(link) for link in links if isinstance(link, Ucast)}
-    # Many machines have their own name on the loopback. That says nothing of their address on the link.
+    # Many machines resolve their own name to a loopback address, which is not their address on the link.
     vague = {link for link, address in found.items() if is_loopback(address) and _is_name_elsewhere(link)}
     told = {(link.device, link.port) for link in found if link not in vague}
     groups: dict[tuple[str, int, bool], dict[Link, str]] = {}
@@ -236,7 +237,7 @@ def _open(plan: LinkPlan, bind: str | None) -> UdpLink:
 
 
 def _make_names_unique(opened: list[UdpLink], taken: tuple[str, ...]) -> None:
-    """Links are told apart by their names; those of one kind on one device differ in the port."""
+    """Append the port number to link names that would otherwise be identical."""
     names = [*(name.partition(" port ")[0] for name in taken), *(link.name for link in opened)]
     for link in opened:
         if names.count(link.name) > 1:
@@ -244,7 +245,9 @@ def _make_names_unique(opened: list[UdpLink], taken: tuple[str, ...]) -> None:
 
 
 def check_links(links: tuple[Link, ...]) -> list[tuple[Link, str]]:
-    """What of the links can't be on this machine: devices that do not exist, names that do not resolve."""
+    """Return each link that is unusable on this machine with the reason, such as a missing interface or
+    unknown host.
+    """
     wrong: list[tuple[Link, str]] = []
     for link in links:
         try:
@@ -277,7 +280,7 @@ def _open_mcast(link: Mcast, plan: LinkPlan) -> UdpLink:
     group, interface = socket.inet_pton(plan.family, link.group), struct.pack("@i", index)
     with _naming(name, link.port):
         sock = udp_socket(link.device, plan.family)
-        # Bound to the group, so that nothing else that comes to the port is even looked at.
+        # Bind to the group address, so that other traffic to this port is not received.
         if plan.is_ipv6:
             sock.bind((link.group, link.port, 0, index))
             sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, group + interface)
@@ -291,7 +294,7 @@ def _open_mcast(link: Mcast, plan: LinkPlan) -> UdpLink:
 
 
 def aim_multicast(sock: socket.socket, index: int) -> None:
-    """Have it send to groups on this interface. Raises OSError."""
+    """Select the interface for a socket's outgoing multicast packets. Raises OSError."""
     if sock.family == socket.AF_INET6:
         sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_IF, index)
     else:
@@ -299,7 +302,7 @@ def aim_multicast(sock: socket.socket, index: int) -> None:
 
 
 def set_multicast(sock: socket.socket, hops: int, *, loop: bool) -> None:
-    """What of an mcast line can change while the socket is open. Raises OSError."""
+    """Set a socket's multicast TTL and loopback option. Raises OSError."""
     if sock.family == socket.AF_INET6:
         sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, hops)
         sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, int(loop))
@@ -314,19 +317,19 @@ def _open_ucast(device: str, port: int, plan: LinkPlan, bind: str | None) -> Udp
     targets, local = ucast_ends(plan, bind)
     with _naming(name, port):
         sock = udp_socket(device, plan.family)
-        with contextlib.suppress(OSError):  # what comes for a group is another link's, from another address perhaps
+        with contextlib.suppress(OSError):  # multicast packets belong to another link
             sock.setsockopt(*_MULTICAST_ALL[plan.family], 0)
         sock.bind((_bound(plan, bind), port, 0, index) if plan.is_ipv6 else (_bound(plan, bind), port))
     return UdpLink(name, device, port, local, sock, targets, True, index, plan, bind)
 
 
 def _bound(plan: LinkPlan, bind: str | None) -> str:
-    """The address of `--bind`, on links of its family."""
+    """Return the `--bind` address if it has the link's address family, or an empty string."""
     return plain(bind) if bind and is_ipv6(bind) == plan.is_ipv6 else ""
 
 
 def ucast_ends(plan: LinkPlan, bind: str | None) -> tuple[tuple[tuple[str, int], ...], str]:
-    """Where datagrams go by these lines, and this node's own address."""
+    """Return the destinations and the local address of a unicast link."""
     device, port, bound = plan.lines[0].device, plan.lines[0].port, _bound(plan, bind)
     own = [address for address in plan.addresses if (address == bound if bound else is_local(address, device))]
     targets = tuple((address, port) for address in plan.addresses if address not in own)
@@ -338,15 +341,15 @@ def _own_address(plan: LinkPlan) -> str:
 
 
 def own_ipv6_addresses(links: Sequence[Link]) -> dict[Link, str]:
-    """By line, this node's address on the links of IPv6; empty where it has none now. Raises LinkError."""
+    """Return the local address for each IPv6 link line, or an empty string if it has none. Raises LinkError."""
     return {line: _own_address(plan) for plan in planned(links) if plan.is_ipv6 for line in plan.lines}
 
 
 def udp_socket(device: str, family: socket.AddressFamily = socket.AF_INET) -> socket.socket:
-    """A socket that sends and receives on this device alone, not bound to a port yet. Raises OSError."""
+    """Create a UDP socket that is restricted to one interface and not yet bound to a port. Raises OSError."""
     sock = socket.socket(family, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
     try:
-        if family == socket.AF_INET6:  # a link of IPv4 may have the same port
+        if family == socket.AF_INET6:  # an IPv4 link may use the same port
             sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         with contextlib.suppress(PermissionError):  # without the privilege the routing table decides
@@ -361,7 +364,7 @@ def udp_socket(device: str, family: socket.AddressFamily = socket.AF_INET) -> so
 
 @contextlib.contextmanager
 def _naming(name: str, port: int) -> Iterator[None]:
-    """Turn an OSError into a LinkError that names the link and the way out."""
+    """Convert an OSError into a LinkError that names the link and the likely cause."""
     try:
         yield
     except OSError as error:
@@ -374,7 +377,7 @@ def _naming(name: str, port: int) -> Iterator[None]:
 
 
 def _require_device(device: str) -> int:
-    """The number of an interface that must exist. Raises LinkError."""
+    """Return the index of an interface. Raises LinkError if it does not exist."""
     try:
         return socket.if_nametoindex(device)
     except OSError:
@@ -390,7 +393,7 @@ def _require_ipv6() -> None:
 
 
 def address_of(link: Ucast) -> str:
-    """Where a line leads. Of a name that has both it is the IPv4 address, so that all nodes take the same.
+    """Resolve the address of a `ucast` line, preferring IPv4 so that all nodes make the same choice.
 
     Raises LinkError.
     """
@@ -398,14 +401,14 @@ def address_of(link: Ucast) -> str:
         families = [socket.AF_INET6]
     elif ipv4_address(link.device):
         families = [socket.AF_INET, socket.AF_INET6]
-    else:  # asked for IPv4 alone, a name server would be waited for although /etc/hosts has the name
+    else:  # an IPv4-only query would wait for DNS even if /etc/hosts has an IPv6 entry
         families = [socket.AF_UNSPEC]
     found = next(_looked_up(link.address, families))
     return min(found, key=lambda address: is_loopback(address) and _is_name_elsewhere(link))
 
 
 def resolve(name: str) -> str:
-    """An address itself; of a host name the IPv4 address, unless only that of IPv6 has a route. Raises LinkError."""
+    """Resolve a host name, preferring IPv4 unless only the IPv6 address has a route. Raises LinkError."""
     if parsed(name) is not None:
         return name
     first = ""
@@ -417,7 +420,7 @@ def resolve(name: str) -> str:
 
 
 def _looked_up(name: str, families: Sequence[socket.AddressFamily]) -> Iterator[list[str]]:
-    """The addresses of each family that has some, asked for when they are needed. Raises LinkError where none has."""
+    """Lazily yield a host's addresses for each family that has any. Raises LinkError if none has."""
     reasons: list[str] = []
     for family in families:
         try:

@@ -1,4 +1,4 @@
-"""On Corosync, the port of the other engine's datagrams: a node that sends them there is told that it is wrong here."""
+"""On a Corosync node, listen on the native stack's UDP port to detect peers that use the wrong cluster stack."""
 
 import asyncio
 import socket
@@ -10,15 +10,15 @@ _RECEIVE_BYTES = 65_536
 
 
 class OtherEnginePort:
-    """It hears what is sent to this machine or broadcast; nobody here is in a multicast group."""
+    """Receives and answers native heartbeats sent by unicast or broadcast. It joins no multicast group."""
 
     def __init__(self, answer: Callable[[bytes, tuple[str, int]], bytes | None]) -> None:
-        """`answer`: to a datagram from there; None: nothing."""
+        """`answer` returns the reply to a datagram from a given source, or None for no reply."""
         self._answer = answer
         self._socket: socket.socket | None = None
 
     def open(self, port: int) -> list[Note]:
-        """The node does without where the port is taken."""
+        """Start listening. If the port is unavailable, return a warning and continue without it."""
         is_dual = socket.has_dualstack_ipv6()
         sock = socket.socket(socket.AF_INET6 if is_dual else socket.AF_INET, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
         try:
@@ -34,7 +34,7 @@ class OtherEnginePort:
         return []
 
     def close(self) -> None:
-        """Give the port back."""
+        """Close the socket."""
         if self._socket is not None:
             asyncio.get_running_loop().remove_reader(self._socket)
             self._socket.close()
@@ -46,4 +46,4 @@ class OtherEnginePort:
             if (answer := self._answer(data, source[:2])) is not None:
                 sock.sendto(answer, source)
         except OSError:
-            return  # it says the same again a keepalive later
+            return  # the peer's next heartbeat triggers another reply

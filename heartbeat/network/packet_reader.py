@@ -1,7 +1,7 @@
-"""Makes packets of the bytes of datagrams. Pure.
+"""Decode datagram payloads into packets (pure).
 
-Nearly all of a large heartbeat is the list of who is heard, which seldom changes. To make it anew each time, compare it
-and throw the old one away would be most of what a node among a hundred does.
+Most of a large heartbeat is the list of reachable peers, which rarely changes. It is cached, because decoding and
+comparing it would otherwise dominate the CPU time in a cluster of a hundred nodes.
 """
 
 import msgspec
@@ -15,7 +15,7 @@ from ipc.decoding import msgpack_decoder
 LARGE_BYTES = 512
 
 _HEARS = 1 + Heartbeat.__struct_fields__.index("hears")
-"""Its place in the array, which begins with the tag."""
+"""The index of the `hears` field in an encoded heartbeat, whose first element is the tag."""
 _NOBODY = Raw(msgspec.msgpack.encode(()))
 _HEARTBEAT = Raw(msgspec.msgpack.encode(Heartbeat.__struct_config__.tag))
 
@@ -24,13 +24,13 @@ _split = msgpack_decoder(list[Raw])
 
 
 class PacketReader:
-    """Owns whom each peer heard last, as bytes and as lives."""
+    """Decodes packets, caching each sender's list of reachable peers."""
 
     def __init__(self) -> None:
         self._hears: dict[str, tuple[Raw, tuple[Member, ...]]] = {}
 
     def read(self, peer: str, payload: bytes) -> Packet | SizePacket | Echo | OtherEngine:
-        """What an authenticated datagram of this peer says. Raises MsgspecError."""
+        """Decode the payload of an authenticated datagram from `peer`. Raises MsgspecError."""
         parts = _split(payload) if len(payload) >= LARGE_BYTES else []
         if len(parts) <= _HEARS or parts[0] != _HEARTBEAT:
             packet: Packet | SizePacket | Echo | OtherEngine = _decode(payload)

@@ -1,4 +1,4 @@
-"""Asks the addresses of `ping` again and again."""
+"""Periodically ping the addresses in the `ping` lines of ha.cf."""
 
 import asyncio
 
@@ -7,31 +7,31 @@ from heartbeat.realtime import boot_clock
 
 
 class PingRounds:
-    """The newest list of addresses at work."""
+    """Runs the currently configured pings on the event loop."""
 
     def __init__(self, pings: Pings) -> None:
         self._pings = pings
         self._timer: asyncio.TimerHandle | None = None
 
     def begin(self) -> None:
-        """Ask from now on."""
+        """Start pinging."""
         for sock in self._pings.sockets:
             asyncio.get_running_loop().add_reader(sock.fileno(), lambda: self._pings.receive(boot_clock()))
         if self._pings.sockets:
             self._ask()
 
     def replace(self, pings: Pings) -> None:
-        """Ask these instead."""
+        """Switch to a new set of ping addresses."""
         self.close()
         self._pings = pings
         self.begin()
 
     def status(self) -> list[tuple[str, bool]]:
-        """Each name, and whether it answered lately."""
+        """Return each ping target and whether it replied recently."""
         return self._pings.status(boot_clock())
 
     def close(self) -> None:
-        """Ask nobody any more."""
+        """Stop pinging and close the sockets."""
         if self._timer is not None:
             self._timer.cancel()
         for sock in self._pings.sockets:

@@ -1,7 +1,7 @@
-"""Reachability of the addresses that ha.cf's `ping` and `ping_group` lines name, by ICMP echo.
+"""Check the addresses in the `ping` and `ping_group` lines of ha.cf with ICMP echo requests.
 
-What follows from it is decided by `heartbeat.tiebreak.ping_node`. An address that this node answers itself, or that is
-a peer's, tells nothing of the network and does not count there.
+`heartbeat.tiebreak.ping_node` evaluates the results. Addresses of this node or of a peer prove nothing about the
+network, so they are not used as tiebreakers.
 """
 
 import contextlib
@@ -18,11 +18,11 @@ from ipc.units import Milliseconds
 _REPLIES_AT_ONCE = 64
 EVERY_MS_MAX = 1000
 _SENT_MAX = 64
-"""So many questions are remembered: a later answer does not count."""
+"""The number of requests whose send time is kept. A reply to an older request is not used as a tiebreaker."""
 
 
 class Pings:
-    """Asks every address now and then, and knows which answered lately."""
+    """Sends echo requests and tracks which addresses replied recently."""
 
     def __init__(
         self,
@@ -33,13 +33,13 @@ class Pings:
         witness: Callable[[Milliseconds], None] = lambda _asked_at: None,
         is_peer: Callable[[str], bool] = lambda _address: False,
     ) -> None:
-        """`silent_after`: milliseconds without an answer after which an address counts as silent.
+        """An address is considered unreachable after `silent_after` milliseconds without a reply.
 
-        `witness` is told when a question was sent that an address in the network has answered.
+        `witness` is called with the send time of each request that an address outside the cluster answered.
         """
         self._silent_after = silent_after
         self.every_ms = every_ms
-        """How often they are to be asked."""
+        """The interval between echo requests."""
         self._witness, self._is_peer = witness, is_peer
         self._sent: dict[int, Milliseconds] = {}
         self._note = note
@@ -48,15 +48,15 @@ class Pings:
         self._told_useless: set[str] = set()
         self._sequence = 0
         self._names: dict[str, str] = {}
-        """Address -> its name in ha.cf."""
+        """The name in ha.cf of each address."""
         self._echoes: dict[tuple[socket.AddressFamily, str], EchoSocket] = {}
-        """By family and zone: routers on two interfaces often have the same link-local address."""
+        """The sockets by family and zone, because routers on different interfaces often share a link-local address."""
         for name in names:
             self._open(name)
 
     @property
     def sockets(self) -> list[socket.socket]:
-        """Where answers arrive."""
+        """The sockets on which replies arrive."""
         return [echo.socket for echo in self._echoes.values()]
 
     def _open(self, name: str) -> None:
@@ -72,18 +72,18 @@ class Pings:
             self._names[address] = name
 
     def ask(self, now: Milliseconds) -> None:
-        """Send one echo request to each; tell who became silent."""
+        """Send an echo request to each address, and log those that have become unreachable."""
         self._sequence = (self._sequence + 1) & 0xFFFF
         self._sent[self._sequence] = now
         if len(self._sent) > _SENT_MAX:
             del self._sent[next(iter(self._sent))]
         for address in self._names:
             self._tell(address, now)
-            with contextlib.suppress(OSError):  # its interface is not there
+            with contextlib.suppress(OSError):  # the interface is missing
                 self._echoes[_way(address)].ask(self._sequence, socket_address(address, 0))
 
     def receive(self, now: Milliseconds) -> None:
-        """Take the answers that are there."""
+        """Process the pending echo replies."""
         for (_, zone), echo in self._echoes.items():
             self._receive(echo, zone, now)
 
@@ -102,16 +102,16 @@ class Pings:
                     self._witness(asked_at)
 
     def status(self, now: Milliseconds) -> list[tuple[str, bool]]:
-        """Each name, and whether it answered lately."""
+        """Return each ping target and whether it replied recently."""
         return [(name, self._answers(address, now)) for address, name in self._names.items()]
 
     @property
     def can_tell(self) -> bool:
-        """Whether any address is asked that is neither this node's nor known as a peer's."""
+        """Whether at least one ping address belongs to neither this node nor a known peer."""
         return any(not _is_own(address) and not self._is_peer(address) for address in self._names)
 
     def _tells(self, address: str) -> bool:
-        """Whether an answer has come over the network, from somebody who is no node."""
+        """Return whether an address is outside the cluster, and warn once if it is not."""
         reason = "a node of this cluster has it" if self._is_peer(address) else ""
         if not reason and _is_own(address):
             reason = "this node has it itself"
@@ -147,5 +147,5 @@ def _way(address: str) -> tuple[socket.AddressFamily, str]:
 
 
 def _is_own(address: str) -> bool:
-    """Whether this machine has the address now: what it sends there would come from there."""
+    """Return whether the address is currently configured on this machine."""
     return is_local(address) if is_ipv6(address) else own_address_to(address) == address

@@ -1,4 +1,4 @@
-"""Counts what was refused from the network and tells of it at a bounded rate."""
+"""Count rejected packets and log them with a rate limit."""
 
 from heartbeat.file_changes import RefusedSender
 from ipc.note import Note
@@ -7,21 +7,21 @@ from ipc.units import Milliseconds
 TELL_EVERY_MS = 10_000
 JUST_NOW_MS = 10_000
 SENDERS_MAX = 32
-"""Of so many it is known whether they are refused at this moment."""
+"""The maximum number of rejected senders that are tracked."""
 
 
 class Refusals:
-    """One note for the first refusal, then at most one every TELL_EVERY_MS with the number since."""
+    """Logs the first rejected packet immediately, and later ones as a periodic summary."""
 
     def __init__(self) -> None:
         self.total = 0
         self._untold = 0
         self._told_at: Milliseconds | None = None
         self._last: dict[str, tuple[Milliseconds, str]] = {}
-        """By address: when, and why."""
+        """The time and reason of the last rejection, by source address."""
 
     def count(self, source: str, reason: str, now: Milliseconds) -> Note | None:
-        """Count one refusal; the note to write, if it is time for one."""
+        """Count a rejected packet, and return a log record if the rate limit allows one."""
         self.total += 1
         self._untold += 1
         address = source.rpartition(":")[0].strip("[]")
@@ -37,6 +37,6 @@ class Refusals:
         return Note("warning", "network.refused", f"A packet from {source} is refused: {reason}{others}", fields)
 
     def just_now(self, now: Milliseconds) -> tuple[RefusedSender, ...]:
-        """Who is refused at this moment, and why."""
+        """Return the senders whose packets were rejected recently, with the reasons."""
         since = now - JUST_NOW_MS
         return tuple(RefusedSender(address, reason) for address, (at, reason) in self._last.items() if at >= since)

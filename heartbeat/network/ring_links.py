@@ -1,4 +1,4 @@
-"""Corosync's links as this node sees them: for people, and for the streams that run beside them."""
+"""Track Corosync's links, for status output and for the TCP streams that use the same addresses."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -13,7 +13,7 @@ from ipc.units import Milliseconds
 
 @dataclass(slots=True, eq=False)
 class RingLink:
-    """One of them, as `streams.StreamLink`. Corosync names no devices: the routes decide."""
+    """A Corosync link, as a `streams.StreamLink`. It has no device, so the routing table selects the interface."""
 
     name: str
     local: str
@@ -27,16 +27,16 @@ class RingLink:
 
 
 class RingLinks:
-    """Owns the links, and whom each reaches."""
+    """Tracks the Corosync links and the peers that each one reaches."""
 
     def __init__(self, node: str, port: int, streams: StreamHub) -> None:
         self._node, self._port, self._streams = node, port, streams
         self.links: dict[int, RingLink] = {}
         self.connected: Mapping[str, frozenset[int]] = {}
-        """By peer, the links that reach its Corosync."""
+        """The numbers of the connected links, by peer."""
 
     def take(self, addresses: Mapping[str, Mapping[int, str]]) -> None:
-        """By node and link. A link whose own address stays keeps its streams."""
+        """Update the addresses, given by node and link. A link keeps its streams if its local address is unchanged."""
         before, self.links = self.links, {}
         for number, local in sorted(addresses[self._node].items()):
             link = before.get(number)
@@ -46,12 +46,16 @@ class RingLinks:
             self.links[number] = link
 
     def keep_streams(self, lives: Iterable[Member], now: Milliseconds) -> None:
-        """To be called often: one beside each link that reaches such a life, and no other."""
+        """Keep one TCP stream to each given peer on each connected link, and close the others.
+
+        Call this periodically.
+        """
         speaking = {life.name: life for life in lives}
         for number, link in self.links.items():
             link.heard.clear()
             for name, address in link.peers.items():
-                # Who speaks is reached by some link, whatever was known a moment ago. Who does not yet may connect.
+                # An active peer is reachable on some link, even if the link status is stale. A peer that is not active
+                # yet may still connect.
                 if number in (self.connected.get(name) or (self.links if name in speaking else ())):
                     link.heard[name] = LastHeard(address, now)
                     if name in speaking:
@@ -59,11 +63,11 @@ class RingLinks:
         self._streams.close_silent(now)
 
     def status(self) -> list[LinkStatus]:
-        """Whose Corosync each one reaches."""
+        """Return the status of each link, with the peers whose Corosync it reaches."""
         return [LinkStatus(link.name, self._reached(number)) for number, link in self.links.items()]
 
     def now(self) -> list[tuple[LinkNow, bool]]:
-        """Each with whether it is of IPv6."""
+        """Return a snapshot of each link, and whether it uses IPv6."""
         return [
             (
                 LinkNow(

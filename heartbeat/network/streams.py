@@ -1,9 +1,9 @@
-"""Stream connections between nodes: TCP, the handshake of `stream_seal`, and the session's segments in sealed frames.
+"""Authenticated TCP connections that carry session segments between nodes.
 
-Beside each UDP link on which a peer is heard runs one connection; of two nodes the one with the lower name connects.
-Its address comes from the peer's authenticated datagrams. A connection whose link went silent is closed, so that the
-session goes on over another one. So is one whose packets are too large for its way; it is made anew with smaller ones,
-and used when no older one is left.
+There is one connection for each UDP link on which a peer is reachable. The node with the lower name connects, to the
+source address of the peer's authenticated datagrams. A connection is closed when its link goes silent, so that the
+session moves to another one. After an MTU black hole is detected, the connection is reopened with smaller segments and
+is used only if no older connection remains.
 """
 
 import asyncio
@@ -30,9 +30,9 @@ from ipc.units import Milliseconds
 from ipc.unix import read_in_pieces
 
 HANDSHAKE_S_MAX = 2.0
-"""For each twenty nodes that are heard, which may all connect at the same time."""
+"""The handshake timeout for every twenty peers, since all of them may connect at once."""
 UNPROVEN_MAX = 32
-"""Connections that may be in their handshake; more are closed at once."""
+"""The maximum number of connections in the handshake phase. Further connections are closed immediately."""
 
 CONNECT_EVERY_MS = 200
 """The pause between two attempts to connect to a peer on a link."""
@@ -41,14 +41,14 @@ _PACKET_BYTES_MAX = 65_535
 
 Give = Callable[[PeerLinkUp | PeerLinkDown | SegmentReceived], None]
 Refuse = Callable[[str, str], None]
-"""Called with the source and the reason when somebody is turned away."""
+"""A callback that receives the source and reason of a rejected connection."""
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgpack_decoder(Segment)
 
 
 class StreamLink(Protocol):
-    """What streams run beside: a link of ha.cf (`links.UdpLink`), or of Corosync."""
+    """The link whose addresses a TCP stream uses: either a `links.UdpLink` or a Corosync link."""
 
     name: str
     device: str
@@ -60,7 +60,7 @@ class StreamLink(Protocol):
 
 
 class StreamHub:
-    """All stream connections of this node's current life."""
+    """Manages all TCP streams of the node's current incarnation."""
 
     def __init__(
         self,
@@ -88,19 +88,19 @@ class StreamHub:
         self._servers: dict[SocketAddress, asyncio.Server] = {}
         self._opening = asyncio.Lock()
         self._tried: dict[tuple[str, str], Milliseconds] = {}
-        """(UDP link, peer) -> when a connection was last attempted."""
+        """The time of the last connection attempt, by (link, peer)."""
         self._connecting: dict[tuple[str, str], asyncio.Task[None]] = {}
         self._newest: dict[tuple[str, str], StreamEnd] = {}
-        """(UDP link, peer) -> the connection that was established last; it may be gone."""
+        """The most recently established connection, by (link, peer). It may have closed since."""
         self._addresses: dict[tuple[str, str], str] = {}
-        """(UDP link, peer) -> from where its datagrams come."""
+        """The source address of the peer's datagrams, by (link, peer)."""
 
-    # what the daemon calls
+    # called by the daemon
 
     async def listen(self, links: Sequence[StreamLink]) -> None:
-        """Listen on the local address of each link, and nowhere else. Raises OSError.
+        """Listen on exactly the local addresses of the given links. Raises OSError.
 
-        Connections beside other links end, and those from an address that this node has no more, which would hang.
+        Close connections on other links, and connections from a local address that no longer exists, which would hang.
         """
         self._links = links
         for end in list(self._ends.values()):
@@ -117,15 +117,14 @@ class StreamHub:
                     self._servers[place] = await loop.create_server(self._accepted, sock=sock, backlog=16)
 
     def take(self, keys: AuthKeys) -> None:
-        """Connect with these keys from now on. Connections made with one that is gone are made anew: who has the old
-        key and listened could read them."""
+        """Switch to new keys. Close connections that use a removed key, since anyone with that key could read them."""
         self._keys = keys
         for end in [*self._ends.values(), *self._unproven]:
             if end.key is not None and keys.keys.get(end.key.number) != end.key:
                 end.abort()
 
     def new_life(self, me: Member | None) -> None:
-        """From now on this node is `me` (None: not yet anybody); connections of the life before are closed."""
+        """Switch to the incarnation `me` and close all existing connections. With None, no connections are accepted."""
         self._me = me
         for end in [*self._ends.values(), *self._unproven]:
             end.abort()
@@ -133,11 +132,11 @@ class StreamHub:
         self._tried.clear()
 
     def heard(self, link: StreamLink, peer: Member, now: Milliseconds) -> None:
-        """A datagram of this peer came on this link: connect, if that is ours to do and not done."""
+        """Connect to a peer that was seen on a link, if this node has the lower name and is not yet connected."""
         where, address = (link.name, peer.name), link.heard[peer.name].address
         if self._addresses.get(where, address) != address:
             for end in [end for end in self._ends.values() if end.peer == peer and end.udp is link]:
-                end.abort()  # it leads to where the peer was before
+                end.abort()  # the connection goes to the peer's old address
         self._addresses[where] = address
         if self._me is None or self._me.name >= peer.name or not link.local:
             return
@@ -157,22 +156,22 @@ class StreamHub:
     def _connected(self, where: tuple[str, str], task: asyncio.Task[None]) -> None:
         self._connecting.pop(where, None)
         if not task.cancelled():
-            task.result()  # what `_connect` does not expect is a mistake in the program
+            task.result()  # re-raise unexpected exceptions, which are bugs
 
     def send(self, number: int, segment: Segment) -> None:
-        """Put a segment on a connection; on one that is gone it is lost, and the session knows already or soon."""
+        """Send a segment on a connection. If the connection has closed, drop it; the session retransmits."""
         end = self._ends.get(number)
         if end is not None:
             end.send(segment)
 
     def close_link(self, number: int) -> None:
-        """The session does not want this connection any more."""
+        """Close a connection at the session's request."""
         end = self._ends.pop(number, None)
         if end is not None:
             end.abort()
 
     def close_silent(self, since: Milliseconds) -> None:
-        """Close connections whose peer was not heard on their link since then."""
+        """Close the connections whose peer has sent no datagram on their link since the given time."""
         for end in list(self._ends.values()):
             if end.udp is not None and end.peer is not None:
                 heard = end.udp.heard.get(end.peer.name)
@@ -180,37 +179,37 @@ class StreamHub:
                     end.abort()
 
     def close_too_large(self) -> None:
-        """Close connections that this node has made with larger packets than get through, as is known by now."""
+        """Close outgoing connections whose packet size exceeds the measured path MTU."""
         for end in list(self._ends.values()):
             path = end.udp.narrow.get(end.peer.name) if end.udp is not None and end.peer is not None else None
             if path is not None and end.packet_max is not None and end.packet_max > path.passes:
                 end.abort()
 
     def count(self) -> int:
-        """How many connections are established."""
+        """Return the number of established connections."""
         return len(self._ends)
 
     def peers_beside(self, link: StreamLink) -> tuple[str, ...]:
-        """With whom a connection runs beside this link, sorted."""
+        """Return the sorted names of the peers that have a connection on this link."""
         return tuple(sorted({end.peer.name for end in self._ends.values() if end.udp is link and end.peer is not None}))
 
     def close(self) -> None:
-        """Close everything, what is queued included."""
+        """Close all listeners and connections, discarding queued data."""
         for server in self._servers.values():
             server.close()
         for task in list(self._connecting.values()):
             task.cancel()
         self.new_life(None)
 
-    # what connections call
+    # called by connections
 
     @property
     def handshake_s(self) -> float:
-        """How long one may take."""
+        """The handshake timeout in seconds."""
         return HANDSHAKE_S_MAX * (1 + max((len(link.heard) for link in self._links), default=0) // 20)
 
     def established(self, end: "StreamEnd", peer: Member) -> None:
-        """Both sides are proven: the session may use it."""
+        """Register an authenticated connection and offer it to the session."""
         self._unproven.discard(end)
         self._numbers += 1
         end.number = self._numbers
@@ -219,37 +218,37 @@ class StreamHub:
             self._newest[end.udp.name, peer.name] = end
         self._give(PeerLinkUp(peer, end.number))
         if end.udp is not None and peer.name in end.udp.narrow:
-            self.close_too_large()  # it became known during the handshake
+            self.close_too_large()  # an MTU black hole may have been found during the handshake
 
     def received(self, end: "StreamEnd", segment: Segment) -> None:
-        """A segment came on an established connection."""
+        """Pass a segment from an established connection to the session."""
         if end.peer is not None and self._ends.get(end.number) is end:
             self._give(SegmentReceived(end.peer, end.number, segment))
 
     def ended(self, end: "StreamEnd") -> None:
-        """A connection is gone, whoever closed it."""
+        """Unregister a closed connection and notify the session."""
         self._unproven.discard(end)
         if self._ends.get(end.number) is end and end.peer is not None:
             del self._ends[end.number]
             self._give(PeerLinkDown(end.peer, end.number))
 
     def refused(self, source: str, reason: str) -> None:
-        """Somebody was turned away."""
+        """Report a rejected connection."""
         self._refuse(source, reason)
 
-    # the details
+    # helpers
 
     def _port(self, link: StreamLink) -> int:
         return self._streamport or link.port
 
     def _place(self, link: StreamLink, address: str) -> SocketAddress:
-        """Where the node with this address on a link takes connections, as a socket tells it."""
+        """Return the socket address at which the node with `address` accepts streams on a link."""
         if is_ipv6(address):
             return address, self._port(link), 0, link.index if is_link_local(address) else 0
         return address, self._port(link)
 
     def _has(self, own: SocketAddress) -> bool:
-        """Whether a connection's own address is still this node's."""
+        """Return whether a connection's local address still exists on this machine."""
         device = next((link.device for link in self._links if own[3:] == (link.index,)), "")
         return is_local(own[0], device)
 
@@ -276,14 +275,14 @@ class StreamHub:
         try:
             with contextlib.suppress(PermissionError):
                 sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, link.device.encode() + b"\0")
-            if path is not None:  # the peer is told, and keeps to it too
+            if path is not None:  # TCP announces the segment size to the peer, so it applies in both directions
                 segment = path.passes - ip_header_bytes(heard.address) - TCP_HEADER_BYTES
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, segment)
             sock.bind(socket_address(link.local, 0, link.device))
             async with asyncio.timeout(self.handshake_s):
                 await loop.sock_connect(sock, self._place(link, heard.address))
         except (OSError, TimeoutError, asyncio.CancelledError):
-            sock.close()  # tried again with a later datagram of the peer
+            sock.close()  # a later datagram from the peer triggers a retry
             return
         end = StreamEnd(self, handshake, link, self.user_timeout_ms)
         end.packet_max = _PACKET_BYTES_MAX if path is None else path.passes
@@ -291,9 +290,9 @@ class StreamHub:
         await loop.create_connection(lambda: end, sock=sock)
 
     def link_of(self, own: SocketAddress, address: str, peer: str) -> StreamLink | None:
-        """The UDP link that an accepted connection runs beside; None when the peer was not heard there yet.
+        """Return the link that an incoming connection belongs to, or None if the peer has not been seen on it yet.
 
-        Where it came in counts first: a peer may have one link-local address on several interfaces.
+        The local address takes precedence, because a peer can use one link-local address on several interfaces.
         """
         heard = [link for link in self._links if peer in link.heard and link.heard[peer].address == address]
         here = [link for link in heard if self._place(link, link.local) == own]
@@ -301,7 +300,7 @@ class StreamHub:
 
 
 class StreamEnd(asyncio.Protocol):
-    """One connection: handshake first, then sealed segments."""
+    """One TCP connection to a peer, which performs the handshake and then carries authenticated segments."""
 
     def __init__(
         self, hub: StreamHub, handshake: StreamHandshake | None, udp: StreamLink | None, user_timeout_ms: int
@@ -310,7 +309,7 @@ class StreamEnd(asyncio.Protocol):
         self.number = 0
         self.udp = udp
         self.packet_max: int | None = None
-        """The size that its packets keep to; None: the peer has made it, and sees to that."""
+        """The connection's maximum packet size. None for an incoming connection, whose size the peer controls."""
         self._hub = hub
         self._handshake = handshake
         self._seals: StreamSeals | None = None
@@ -326,14 +325,14 @@ class StreamEnd(asyncio.Protocol):
 
     @property
     def key(self) -> Key | None:
-        """The key that the connection is made with, as soon as that is known."""
+        """The connection's authentication key, once it is known."""
         return self._handshake.key if self._handshake is not None else None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         assert isinstance(transport, asyncio.Transport)
         self._transport = transport
         if self._handshake is None:
-            transport.abort()  # not in the cluster yet, or too many who knock
+            transport.abort()  # this node is not active yet, or too many handshakes are pending
             return
         read_in_pieces(transport)
         address = transport.get_extra_info("peername")
@@ -343,8 +342,8 @@ class StreamEnd(asyncio.Protocol):
         sock = transport.get_extra_info("socket")
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, self._user_timeout_ms)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        # asyncio does this only for sockets that were made with the protocol's number. Otherwise a small segment waits
-        # until the one before it is acknowledged, which the peer's kernel delays by 40 ms.
+        # asyncio sets TCP_NODELAY only on sockets created with an explicit protocol number. Without it, a small segment
+        # waits for the previous one's ACK, which the peer's kernel delays by 40 ms.
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._limit = asyncio.get_running_loop().call_later(self._hub.handshake_s, self._handshake_took_too_long)
         transport.write(encode_frame(self._handshake.hello))
@@ -363,12 +362,12 @@ class StreamEnd(asyncio.Protocol):
         self._hub.ended(self)
 
     def send(self, segment: Segment) -> None:
-        """Queue one segment; the session's window bounds what is queued."""
+        """Queue a segment. The session's send window limits the queue."""
         if self._transport is not None and self._seals is not None and not self._transport.is_closing():
             self._transport.write(encode_frame(self._seals.seal(_encode(segment))))
 
     def abort(self) -> None:
-        """End the connection at once; `connection_lost` follows."""
+        """Close the connection immediately. asyncio then calls `connection_lost`."""
         if self._transport is not None:
             self._transport.abort()
 

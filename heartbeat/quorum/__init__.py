@@ -1,1 +1,1 @@
-"""What a view may do (pure): its votes, and what is known of the nodes outside it."""
+"""Pure cores for vote counting, the two-node quorum rules and watchdog self-fencing."""

@@ -1,11 +1,12 @@
-"""A node that resets itself when the others may go on without it, so that they know when it is down without a device.
+"""Watchdog self-fencing: an isolated node resets itself, so its peers know that it is down without a fence device.
 
-It promises to feed its watchdog only while enough nodes vouch for it. Each heartbeat answers those of the peers: by the
-number of the newest one that was heard, or by 0 where the sender is not in a view with that peer, or has voted for a
-view without it. So an answer proves that, after the answered heartbeat was sent, its sender had not gone on. No clock
-but this node's own is read, and no delay of the network or of a process can make an answer look younger than it is.
+The node promises to feed its watchdog only while enough peers acknowledge its heartbeats. Each heartbeat carries the
+latest sequence number received from every peer. It carries 0 instead if the sender does not share a view with that
+peer, or has voted for a view without it.
 
-The proof that the others may count on it is in docs/design/fencing.md, "Nodes that reset themselves".
+An acknowledgement therefore proves that the peer had not excluded this node when the acknowledged heartbeat was sent.
+Only the local clock is used, so no network or process delay can make an acknowledgement appear newer than it is.
+docs/design/fencing.md gives the proof.
 """
 
 from __future__ import annotations
@@ -18,33 +19,33 @@ from heartbeat.messages import Member, SelfReset, View
 from ipc.units import Milliseconds
 
 VOTERS_MIN = 3
-"""With two nodes both halves keep quorum, and each would wait for the other's reset."""
+"""The minimum cluster size for watchdog fencing. Two nodes would both keep quorum and await each other's reset."""
 BEATS_IN_LEASE = 3
-"""So many heartbeats have to fit into the time for which an answer counts, as one may be lost."""
+"""The number of heartbeats that must fit into one lease period, to tolerate packet loss."""
 
 
 class Beat(Protocol):
-    """What a peer says again and again, on either engine: the fields are those of `packets.Heartbeat`."""
+    """The fields that watchdog fencing needs from a native heartbeat or a Corosync status message."""
 
     @property
     def sender(self) -> Member:
-        """Whose word it is."""
+        """The incarnation that sent the message."""
 
     @property
     def hears(self) -> tuple[Member, ...]:
-        """The lives that it hears."""
+        """The incarnations from which the sender receives messages."""
 
     @property
     def answers(self) -> tuple[int, ...]:
-        """Its answer to each of these."""
+        """The acknowledged sequence number for each incarnation in `hears`."""
 
     @property
     def resets_after_ms(self) -> int:
-        """Its promise."""
+        """The watchdog timeout that the sender promises, or 0."""
 
 
 class Promise:
-    """Owns what this node promises, in all lives of this process."""
+    """This node's promise to reset itself by watchdog when isolated. It spans all incarnations of the process."""
 
     def __init__(self, name: str, keepalive_ms: int, deadtime_ms: int) -> None:
         self._name = name
@@ -54,24 +55,24 @@ class Promise:
         self._next_ms = 0
         """The timeout that the watchdog is to be switched to, or 0."""
         self._audience: set[str] = set()
-        """The peers that may have heard a promise of this process."""
+        """The peers that may have received a promise from this process."""
         self._announced: tuple[int, int] | None = None
         """The timeout in the latest heartbeat, and the sequence of the first heartbeat that carried it."""
         self._informed: set[str] = set()
-        """The peers that have answered a heartbeat with that timeout."""
+        """The peers that have acknowledged a heartbeat with the announced timeout."""
         self.wanted = False
-        """Whether the cluster counts on such resets, as far as this node's controller knows."""
+        """Whether the local controller reports that watchdog fencing is enabled."""
         self.given = False
-        """Whether the others may count on this node's."""
+        """Whether peers may be relying on this node's reset."""
         self._withdrawn_at: Milliseconds | None = None
-        """Since when heartbeats do not say it any more; it holds until nobody can have missed that."""
+        """When heartbeats stopped advertising the promise. It stays binding until all peers have acknowledged that."""
         self._sent: deque[tuple[int, Milliseconds]] = deque()
-        """The heartbeats of this life that may still be answered, oldest first: sequence, time."""
+        """The (sequence, send time) pairs of the heartbeats that may still be acknowledged, oldest first."""
         self._vouched: dict[str, Milliseconds] = {}
-        """By peer: when the newest heartbeat was sent that it has answered."""
+        """The send time of the latest heartbeat that each peer has acknowledged."""
 
     def armed(self, watchdog_ms: int) -> None:
-        """The watchdog resets this machine when it was not fed for so long; 0: none does, for certain."""
+        """Record the timeout of the armed watchdog. 0 means that a reset is not guaranteed."""
         self._watchdog_ms, self._next_ms = watchdog_ms, 0
 
     def switch_to(self, watchdog_ms: int) -> None:
@@ -104,32 +105,35 @@ class Promise:
         return max(self._deadtime_ms, 2 * BEATS_IN_LEASE * self._keepalive_ms)
 
     def retime(self, keepalive_ms: int, deadtime_ms: int) -> None:
-        """With times that the watchdog does not fit any more the promise is withdrawn, as when it is not wanted."""
+        """Apply new timeouts. If the watchdog timeout is too short for them, the promise is later withdrawn."""
         self._keepalive_ms, self._deadtime_ms = keepalive_ms, deadtime_ms
 
     @property
     def lease_ms(self) -> int:
-        """For how long an answer counts. The others wait for twice the watchdog's time, so a fourth of that is left."""
+        """How long an acknowledgement remains valid: half the watchdog timeout.
+
+        Peers wait for twice the timeout, which leaves a quarter of their wait as a safety margin.
+        """
         return self._watchdog_ms // 2
 
     @property
     def possible(self) -> bool:
-        """Whether this node can give a promise at all: not with a watchdog that is faster than the others notice."""
+        """Whether the watchdog timeout is long enough for watchdog fencing."""
         return self._longest_ms >= self.needed_ms
 
     @property
     def said_ms(self) -> int:
-        """What heartbeats say: the watchdog's time, or 0 for no promise."""
+        """The watchdog timeout that heartbeats advertise, or 0 if no reset is promised."""
         return self._longest_ms if self.given and self._withdrawn_at is None else 0
 
     def new_life(self) -> None:
-        """What was answered to the life before says nothing of this one."""
+        """Discard the acknowledgements of the previous incarnation."""
         self._sent.clear()
         self._vouched.clear()
         self._announced = None
 
     def sent(self, sequence: int, now: Milliseconds) -> None:
-        """A heartbeat goes out."""
+        """Record the sequence number and send time of an outgoing heartbeat."""
         while self._sent and self._sent[0][1] < now - self.lease_ms:
             self._sent.popleft()
         self._sent.append((sequence, now))
@@ -137,7 +141,7 @@ class Promise:
             self._announced, self._informed = (self.said_ms, sequence), set()
 
     def heard(self, heartbeat: Beat, me: Member) -> None:
-        """A peer's heartbeat may answer one of ours."""
+        """Record the acknowledgement in a peer's heartbeat, if it has one."""
         if len(heartbeat.answers) != len(heartbeat.hears) or me not in heartbeat.hears:
             return
         answered = heartbeat.answers[heartbeat.hears.index(me)]
@@ -149,16 +153,16 @@ class Promise:
             self._vouched[name] = max(at, self._vouched.get(name, at))
 
     def answered_by(self, view: View, sequence: int) -> Milliseconds | None:
-        """Return when the newest heartbeat up to `sequence` was sent that all members of a view have answered."""
+        """Return the send time of the latest heartbeat, up to `sequence`, that all members have acknowledged."""
         times = [at for sent, at in self._sent if sent == sequence]
         times += [self._vouched[name] for name in view.names if name in self._vouched]
         return min(times) if len(times) == len(view.members) else None
 
     def holds(self, voters: Collection[str], down: Collection[str], now: Milliseconds) -> bool:
-        """Whether no others can have gone on with quorum by now, and counted on this node's reset.
+        """Return whether it is certain that no majority has excluded this node and is awaiting its reset.
 
-        Enough vouch for it when no majority is possible without one of them. Or all are accounted for: those that are
-        known to be down (`down`) come back as new lives, which know of no promise.
+        This is so if a majority has acknowledged it recently, or if every voter has either done so or is `down`. Nodes
+        that are down return as new incarnations, which know of no promise.
         """
         since = now - self.lease_ms
         fresh = [name for name in voters if name == self._name or self._vouched.get(name, since - 1) >= since]
@@ -169,10 +173,10 @@ class Promise:
         return not self.given or self.holds(voters, down, now)
 
     def may_end(self, know: Collection[str], voters: Collection[str], down: Collection[str]) -> bool:
-        """Whether the watchdog may be disarmed although services are left running, of which these nodes know.
+        """Return whether the watchdog may be disarmed although resources are left running.
 
-        Not where a majority without any of them can be counting on the reset. Those that are known to be down count on
-        nothing, also when they come back.
+        `know` lists the nodes that are aware of those resources. Disarming is unsafe if a majority without these nodes
+        could be relying on the reset. Nodes that are `down` do not rely on it, even after they return.
         """
         informed = [name for name in voters if name in know]
         return (
@@ -182,16 +186,16 @@ class Promise:
         )
 
     def broken_by(self, pause_ms: int) -> bool:
-        """Whether this machine should have been reset during a pause: it was suspended, and its watchdog with it."""
+        """Return whether the watchdog should have fired during a pause, which means that it was suspended too."""
         return self.given and pause_ms >= self._watchdog_ms
 
     def settle(
         self, view: View | None, voters: Collection[str], down: Collection[str], now: Milliseconds
     ) -> bool | None:
-        """Give the promise, or end it, when that is due: True or False; None: nothing changes.
+        """Update the promise. Return True if it was just given, False if it just ended, and None otherwise.
 
-        `view`: the present one if it has a majority. The promise is given when all its members answer: one of an older
-        release does not, and its partners must not be reset for that.
+        `view` is the current view if it has a majority. All its members must send acknowledgements before the promise
+        is given. Older releases send none, which would otherwise cause this node to reset.
         """
         wanted = self.wanted and self.possible and len(voters) >= VOTERS_MIN
         if self.said_ms > 0 if wanted else not self.given:
@@ -213,15 +217,15 @@ class Promise:
 
 
 class PeerPromises:
-    """What the peers promised, by the last life of each that was in a view with this node."""
+    """The watchdog reset promise of each peer's last incarnation that shared a view with this node."""
 
     def __init__(self) -> None:
         self._said: dict[str, SelfReset] = {}
         self.given: tuple[SelfReset, ...] = ()
-        """The lives that reset themselves, by name."""
+        """The incarnations that have promised a reset, sorted by name."""
 
     def heard(self, heartbeat: Beat, view: View | None) -> None:
-        """A peer's heartbeat; it counts where the peer is in our view."""
+        """Record the promise in a peer's heartbeat if the peer is in this node's view."""
         sender = heartbeat.sender
         said = self._said.get(sender.name)
         is_new = said is None or (said.generation, said.after_ms) != (sender.generation, heartbeat.resets_after_ms)
@@ -231,13 +235,13 @@ class PeerPromises:
                 self._list()
 
     def left(self, names: tuple[str, ...]) -> None:
-        """These nodes said goodbye, and left their watchdogs alone."""
+        """Discard the promises of nodes that left cleanly and disarmed their watchdogs."""
         for name in names:
             self._said.pop(name, None)
         self._list()
 
     def forget(self) -> None:
-        """This node was in no view: what was said meanwhile it has missed."""
+        """Discard all promises, because this node lost its view and may miss their withdrawal."""
         self._said.clear()
         self._list()
 

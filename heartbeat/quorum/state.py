@@ -1,4 +1,4 @@
-"""What this node may do in its view: quorum, with all that is known of the nodes that are not in it (pure core)."""
+"""The pure core that derives a node's quorum from votes, the arbiter, ping nodes and fencing results."""
 
 from heartbeat.events import AskArbiter, Effect
 from heartbeat.messages import Member, Quorum, QuorumChanged, View
@@ -22,12 +22,12 @@ ASK_MS_MAX = 1000
 
 
 class QuorumState:
-    """Owns what the view is worth. It is looked at again whenever something was found out that may change it."""
+    """Tracks the quorum of the current view, and re-evaluates it whenever an input changes."""
 
     def __init__(
         self, name: str, nodes: tuple[str, ...], timing: Timing, ties: Tiebreakers, *, contested: bool
     ) -> None:
-        """`contested`: as the disk has it."""
+        """`contested` is the saved value of `DurableState.contested`."""
         self._name = name
         self._ties = ties
         self._core = QuorumCore(name, nodes, timing.initdead_ms, waits_for_all=ties.wait_for_all, contested=contested)
@@ -39,15 +39,15 @@ class QuorumState:
         self._began_at = Milliseconds(0)
         self._view: View | None = None
         self._members: frozenset[Member] = frozenset()
-        """Those of the last view."""
+        """The members of the last installed view."""
         self._together = 0
-        """The newest view of which this node knows that the other of two has installed it as well."""
+        """The latest view that both nodes of a two-node cluster are known to have installed."""
         self._down: tuple[str, ...] = ()
         self._fencing = True
         self._arbiter_told = True
         self._one_sided = False
         self.result = self._core.result(self._began_at, self._began_at)
-        """What the view is worth."""
+        """The current quorum state."""
 
     @property
     def nodes(self) -> tuple[str, ...]:
@@ -55,7 +55,10 @@ class QuorumState:
         return self._core.nodes
 
     def is_contested(self, before: bool) -> bool:
-        """Whether this one of two nodes goes on while the other one may have it reset. `before`: as it was."""
+        """Return whether this node is running alone while its peer may be fencing it.
+
+        `before` is the previous value.
+        """
         other = self._other()
         if self._view is None or not other:
             return before
@@ -63,10 +66,10 @@ class QuorumState:
             return False
         return before or (self.result.quorate and self._fencing)
 
-    # what happens to the node
+    # local events
 
     def live(self, me: Member, detector: Detector, now: Milliseconds) -> list[Effect]:
-        """A life begins."""
+        """Reset the state for a new incarnation and start polling the arbiter."""
         self._me, self._detector, self._began_at = me, detector, now
         self._together = 0
         self._vote.new_life()
@@ -74,18 +77,18 @@ class QuorumState:
         return [SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))] if self._ties.arbiter else []
 
     def end_life(self) -> None:
-        """The others went on without this node."""
+        """Discard the two-node state, because the peers may have continued without this node."""
         self._core.new_life()
 
     def installed(self, view: View, still_heard: tuple[str, ...], down: tuple[str, ...], now: Milliseconds) -> None:
-        """A view holds. `down`: those outside it that are off for certain."""
+        """Compute quorum for a new view. `down` lists the non-members that are known to be down."""
         self._view, self._members, self._down = view, frozenset(view.members), down
         self._core.installed(view, still_heard)
         self._meet_quorate()
         self.result = self._judge(now)
 
     def after_installed(self, still_heard: tuple[str, ...], now: Milliseconds) -> list[Effect]:
-        """What follows once the controller knows the view."""
+        """Return the log records, arbiter request and timer that follow once the controller knows the new view."""
         effects: list[Effect] = []
         if self._core.is_left_behind and not self.result.quorate and len(self.nodes) == 2:
             others = ", ".join(still_heard or self._core.absent_voters())
@@ -96,13 +99,13 @@ class QuorumState:
         return [*effects, *self._ask(now), *self._wait_alone(now)]
 
     def left_view(self) -> None:
-        """This node is in no view."""
+        """Drop quorum because this node is no longer in a view."""
         self._view = None
         self._core.left_view()
         self.result = self._core.result(self._began_at, self._began_at)
 
     def notes(self, configured: tuple[str, ...]) -> list[Effect]:
-        """What is to be said of the votes at each start."""
+        """Return the warnings about the voting configuration, which are logged at startup and on reload."""
         effects: list[Effect] = []
         if unlisted := [name for name in configured if name not in self.nodes]:
             text = f"ha.cf names {', '.join(unlisted)}, without a vote so far; `crm node add NAME` gives one"
@@ -119,10 +122,10 @@ class QuorumState:
             effects.append(Note("warning", "arbiter.needless", text))
         return effects
 
-    # what it hears
+    # external inputs
 
     def heard(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
-        """A peer's heartbeat."""
+        """Update the tiebreaker and quorum state from a member's heartbeat."""
         view = self._view
         if view is None or heartbeat.sender not in self._members:
             return []
@@ -136,7 +139,7 @@ class QuorumState:
         return [*self._compare(heartbeat), *judged]
 
     def _compare(self, heartbeat: Heartbeat) -> list[Effect]:
-        """An arbiter that only one of the two asks decides nothing."""
+        """Warn if the peer has no arbiter configured, because the arbiter then has no effect."""
         one_sided = self._vote.configured and heartbeat.arbiter == NO_ARBITER and heartbeat.sender.name == self._other()
         if one_sided == self._one_sided:
             return []
@@ -148,11 +151,11 @@ class QuorumState:
         return [Note("warning", "arbiter.one_sided", text, {"peer": other})]
 
     def _follows(self) -> bool:
-        """Whether this node has no vote, and goes by what the one of the two says that is in its view."""
+        """Return whether this is a non-voting node that copies the arbiter result of the voter in its view."""
         return self._vote.configured and len(self.nodes) == 2 and self._name not in self.nodes
 
     def _meet_quorate(self) -> bool:
-        """A member that has quorum was with all, or with one that was. True if that is news."""
+        """Mark `wait_for_all` as satisfied if another member has quorum. Return whether this is a change."""
         if self._view is None or self._core.is_complete:
             return False
         heard = self._detector.heard
@@ -162,19 +165,19 @@ class QuorumState:
         return False
 
     def known_down(self, down: tuple[str, ...], now: Milliseconds) -> list[Effect]:
-        """A node was fenced, or a person says that it is off."""
+        """Re-evaluate quorum after a node was fenced or an administrator confirmed that it is down."""
         self._down = down
         return self.look(now)
 
     def fences(self, fencing: bool, now: Milliseconds) -> list[Effect]:
-        """Whether the cluster fences."""
+        """Record whether fencing is enabled, and re-evaluate quorum if that changed."""
         if fencing == self._fencing:
             return []
         self._fencing = fencing
         return self.look(now)
 
     def count_by(self, nodes: tuple[str, ...], now: Milliseconds) -> list[Effect]:
-        """The list of nodes with a vote counts once it is on disk."""
+        """Switch to a new list of voters. A committed list must be on disk first."""
         if not nodes or nodes == self.nodes:
             return []
         self._core.count_by(nodes)
@@ -182,49 +185,49 @@ class QuorumState:
         return [note, *self.look(now)]
 
     def asks_addresses(self, pings: bool) -> None:
-        """ha.cf has other `ping` lines."""
+        """Record whether ha.cf has a usable ping address."""
         self._ping_node.configured = pings
 
     def address_answered(self, asked_at: Milliseconds, now: Milliseconds) -> list[Effect]:
-        """An address of ha.cf's `ping` lines answers what it was asked then."""
+        """Record a reply to the ping that was sent at `asked_at`."""
         self._ping_node.answered(asked_at)
         return [] if self.result.quorate or self._view is None else self.look(now)
 
     def timer(self, name: str, now: Milliseconds) -> list[Effect]:
-        """One of the timers named `quorum.*` fired."""
+        """Handle the expiry of a `quorum.*` timer."""
         if name == ASK_TIMER:
             return [*self._ask(now), SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))]
         return self.look(now)
 
-    # what heartbeats say of it
+    # values advertised in heartbeats
 
     @property
     def stance(self) -> int:
-        """To the arbiter."""
+        """This node's arbiter mode."""
         return self._vote.stance
 
     @property
     def agreed_stance(self) -> int:
-        """The same, as far as the other node knows it."""
+        """This node's arbiter mode, as far as the peer has acknowledged it."""
         return self._vote.agreed_stance
 
     @property
     def needs_answers(self) -> bool:
-        """Whether heartbeats have to answer those of the other node."""
+        """Whether heartbeats must acknowledge the peer's heartbeats."""
         return self._vote.configured
 
     def reaches(self, now: Milliseconds) -> bool:
-        """Whether an address of `ping` answers."""
+        """Return whether a ping address replied recently."""
         return self._ping_node.reaches(now)
 
     def sent(self, sequence: int) -> None:
-        """A heartbeat went out."""
+        """Record that a heartbeat was sent."""
         self._vote.sent(sequence)
 
     # the arbiter
 
     def _pair(self) -> tuple[str, ...]:
-        """The two nodes between whom an arbiter or an address decides."""
+        """Return the sorted voters of a two-node cluster, or an empty tuple for any other size."""
         return tuple(sorted(self.nodes)) if len(self.nodes) == 2 else ()
 
     def _other(self) -> str:
@@ -243,7 +246,7 @@ class QuorumState:
         return [AskArbiter(question), *self._tell_arbiter(now)]
 
     def arbiter_said(self, answer: ArbiterAnswer, now: Milliseconds) -> list[Effect]:
-        """An answer of the arbiter."""
+        """Handle a reply from the arbiter."""
         if self._vote.answer(answer, self._name, now):
             return self._ask(now)
         return [*self._tell_arbiter(now), *self.look(now)]
@@ -264,7 +267,7 @@ class QuorumState:
         return self._vote.configured and self._vote.is_silent(now)
 
     def status(self, now: Milliseconds) -> tuple[tuple[str, str], ...]:
-        """What `heartbeat status` tells of the arbiter."""
+        """Return the arbiter's line for `heartbeat status`. Released tools match the prefix "no answer"."""
         if not self._vote.configured:
             return ()
         words = "answers"
@@ -274,7 +277,7 @@ class QuorumState:
             words = "answers, and has given its vote to this node"
         return ((f"arbiter {self._ties.arbiter}", words),)
 
-    # judging
+    # evaluation
 
     def _silent_since(self) -> Milliseconds:
         heard_at = self._detector.last_heard_of(self._core.absent_voters())
@@ -298,7 +301,7 @@ class QuorumState:
         return self._core.result(silent_since, now, known)
 
     def look(self, now: Milliseconds) -> list[Effect]:
-        """Judge again, and tell what changed."""
+        """Re-evaluate quorum, and report any change to the controller and the log."""
         result = self._judge(now)
         if result == self.result:
             return self._wait_alone(now)

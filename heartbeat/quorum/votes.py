@@ -1,12 +1,12 @@
-"""Quorum: what the votes of the installed view are worth.
+"""The vote counting rules of the native cluster stack.
 
-Votes are counted against all nodes of the node list, never against a view: otherwise a cluster could shrink, view by
-view, into two halves that both believe in themselves.
+Votes are counted against the full node list, never against the previous view. Otherwise a cluster could shrink step by
+step into two partitions that both have quorum.
 
-- More than half of the votes are quorum, and may change the configuration.
-- One of two goes on and may change it where it has lost its partner from a quorate view of this life.
-- One of two that never met the other goes on after initdead, and changes it by force alone.
-- An arbiter or a ping node can only take that away (docs/design/membership.md, "Two nodes").
+- A majority has quorum and may change the configuration.
+- One of two nodes keeps both rights if it shared a quorate view with its peer during this incarnation.
+- One of two nodes that has not seen its peer gains quorum after initdead. Configuration changes then require force.
+- An arbiter or ping node can only withhold quorum (docs/design/membership.md).
 """
 
 from heartbeat.messages import NO_QUORUM, Quorum, QuorumBasis, View
@@ -17,14 +17,14 @@ _WAY_OUT = "if {0} is off for good: stonith_admin --confirm={0}"
 
 
 class QuorumCore:
-    """Keeps what this life of the node has to remember for the two-node rule."""
+    """Counts votes, and keeps the history that the two-node rules need."""
 
     def __init__(
         self, me: str, nodes: tuple[str, ...], initdead_ms: int, *, waits_for_all: bool = False, contested: bool = False
     ) -> None:
-        """`waits_for_all`: no quorum before this process was in a view with all nodes, or with one that was.
+        """`waits_for_all` withholds quorum until this process has shared a view with all nodes or with a quorate node.
 
-        `contested`: this node was lost while both of two may have gone on.
+        `contested` means that this node went down while both nodes of a pair may have been running separately.
         """
         self._contested = contested
         self._me = me
@@ -33,11 +33,11 @@ class QuorumCore:
         self._waits_for_all = waits_for_all
         self._view: View | None = None
         self._partners: set[str] = set()
-        """Voters that this life was in a quorate view with, and that did not go on without it since."""
+        """The voters that shared a quorate view with this incarnation and have not excluded it since."""
         self._goes_on = False
-        """It was found that this node may go on without the other of two, until both are in one view."""
+        """Whether this node has been allowed to run without its peer. This lasts until both share a view again."""
         self._left_behind = False
-        """A voter went on without this node in this life: it is no node that starts alone."""
+        """Whether a voter has excluded this incarnation, so that the rule for starting alone does not apply."""
         self._complete = False
 
     @property
@@ -47,26 +47,25 @@ class QuorumCore:
 
     @property
     def is_complete(self) -> bool:
-        """Whether all nodes were together since this process started, or since one started that was met."""
+        """Whether `wait_for_all` is satisfied, because this node or a member has seen all nodes together."""
         return self._complete
 
     def count_by(self, nodes: tuple[str, ...]) -> None:
-        """The node list changed. A member that gets its vote now is a partner, as if it had come with it."""
+        """Switch to a new list of voters. A member that gains a vote is treated as if it had joined with one."""
         self._nodes = nodes
         if self._view is not None and self._has_majority(self._view):
             self._partners.update(self._other_voters(self._view))
 
     def new_life(self) -> None:
-        """This node begins a new life: it knows of no partner, as if the machine had been started just now."""
+        """Reset the two-node state for a new incarnation, as after a boot."""
         self._view = None
         self._partners.clear()
         self._goes_on = self._left_behind = False
 
     def installed(self, view: View, still_heard: tuple[str, ...]) -> None:
-        """A view was installed. `still_heard`: members of the one before that went on without this node.
+        """Record a new view. `still_heard` lists former members that are alive but have excluded this node.
 
-        They do not hear us and are alive, so they keep the quorum of two nodes, and we must not: that decides a link
-        that is cut in one direction.
+        In a two-node cluster such a peer keeps quorum, so this node must not. This resolves a one-way link failure.
         """
         self._view = view
         if any(name in self._nodes for name in still_heard):
@@ -80,17 +79,17 @@ class QuorumCore:
             self._goes_on = self._left_behind = False
 
     def met_complete(self) -> None:
-        """A member of the view says that all nodes were together since it started."""
+        """Record that another member has already satisfied `wait_for_all`."""
         self._complete = True
 
     def left_view(self) -> None:
-        """This node is in no view: others decide without it from now on."""
+        """Record that this node has lost its view, so that its peers may act without it."""
         self._view = None
         self._partners.clear()
         self._goes_on = False
 
     def result(self, silent_since: Milliseconds, now: Milliseconds, known: Evidence = NOTHING) -> Quorum:
-        """What the view is worth. `silent_since`: when another voter was heard last, or when this life began."""
+        """Return the view's quorum. `silent_since` is the last contact with an absent voter, or the start time."""
         view = self._view
         votes = 0 if view is None else sum(name in self._nodes for name in view.names)
         expected = len(self._nodes)
@@ -105,7 +104,7 @@ class QuorumCore:
             return Quorum(True, "majority", votes, expected, config_writes=True)
         if expected != 2:
             return Quorum(False, "none", votes, expected, config_writes=False)
-        # Members without a vote judge as the one voter among them does: a view should be of one mind.
+        # Non-voting members apply the same rules as the voter, so that all members of a view agree.
         why = self._objection(absent[0], silent_since, now, known)
         if why:
             return Quorum(False, "none", votes, expected, config_writes=False, why=why)
@@ -115,11 +114,11 @@ class QuorumCore:
         return Quorum(True, basis, votes, expected, config_writes=survives, undisputed=known.vote == "given")
 
     def _objection(self, other: str, silent_since: Milliseconds, now: Milliseconds, known: Evidence) -> str:
-        """Why this node may not go on without the other one; empty where it may."""
+        """Return the reason why this node may not continue without its peer, or an empty string if it may."""
         way_out = _WAY_OUT.format(other)
         if known.vote == "refused":
             self._goes_on = False
-            self._partners.discard(other)  # it has gone on, and may have changed the configuration
+            self._partners.discard(other)  # the peer continued and may have changed the configuration
             return f"{other} serves: it has the vote of the arbiter {known.arbiter}, which hears it"
         if other in known.down:
             return ""
@@ -136,7 +135,7 @@ class QuorumCore:
         if other in self._partners:
             if known.vote == "given" or known.survivor_reaches:
                 return ""
-            self._partners.discard(other)  # it may have gone on: from now on this node is one that starts alone
+            self._partners.discard(other)  # the peer may have continued, so treat this node as starting alone
         if known.vote != "given":
             if self._waits_for_all:
                 return _waits_for([other])
@@ -149,18 +148,18 @@ class QuorumCore:
         return ""
 
     def alone_at(self, silent_since: Milliseconds) -> Milliseconds:
-        """When a node of two that hears nothing of the other may run resources on its own."""
+        """Return the time at which one of two nodes may run resources without having seen its peer."""
         return Milliseconds(silent_since + self._initdead_ms)
 
     def may_become_alone(self, result: Quorum) -> bool:
-        """Whether time alone can give this view a quorum."""
+        """Return whether this view can gain quorum just by waiting for initdead."""
         if self._view is None or self._left_behind:
             return False
         return not result.quorate and result.expected == 2 and result.votes == 1
 
     @property
     def is_left_behind(self) -> bool:
-        """Whether a voter that is alive went on without this node, so that this one has no quorum until they meet."""
+        """Whether a live voter has excluded this node, which therefore has no quorum until they share a view."""
         return self._left_behind
 
     def absent_voters(self) -> tuple[str, ...]:

@@ -1,4 +1,4 @@
-"""The two directions of a numbered stream of chunks between two lives, each with its own invariant."""
+"""The sending and receiving ends of a stream of numbered message chunks between two nodes."""
 
 from collections import deque
 
@@ -6,36 +6,36 @@ from heartbeat.session.messages import Chunk
 from ipc.limits import MESSAGE_BYTES_MAX
 
 CHUNK_BYTES = 16 * 1024
-"""The most that one chunk carries."""
+"""The maximum payload of one chunk."""
 
 WINDOW_BYTES = 1024 * 1024
-"""The most that is on its way without an acknowledgement."""
+"""The maximum amount of unacknowledged data."""
 
 
 class OutboundStream:
-    """Invariant: every chunk from the first unacknowledged one on is kept, in order, without a gap."""
+    """Splits messages into chunks, and keeps all unacknowledged chunks in order for retransmission."""
 
     def __init__(self, message_max: int = MESSAGE_BYTES_MAX) -> None:
-        """`message_max`: the longest message, in bytes."""
+        """`message_max` is the maximum message size in bytes."""
         self._queued_max = message_max + message_max // 4
-        """The most that waits for the peer; beyond it, it does not keep up and the stream breaks."""
+        """The size limit of the send queue. The stream breaks if the peer falls further behind."""
         self._sequence = 0
-        """The number of the newest chunk that exists."""
+        """The sequence number of the last chunk created."""
         self._acknowledged = 0
         self._kept: deque[Chunk] = deque()
         self._kept_bytes = 0
         self._resend = 0
-        """How many of the newest kept chunks have to be sent (again)."""
+        """The number of chunks at the end of `_kept` that must be sent or retransmitted."""
         self._queue: deque[tuple[int, bytes]] = deque()
         self._queued_bytes = 0
         self._offset = 0
-        """How much of the queue's first message is cut into chunks already."""
+        """The number of bytes of the first queued message that have been put into chunks."""
         self._broken_view = 0
 
     def queue(self, view: int, payload: bytes) -> bool:
-        """Add a message. False when too much waits: then no message of this view is taken any more.
+        """Queue a message. Return False if the queue is full, and then reject all later messages of the view.
 
-        (A stream with a hole in it would be worse than one that ends: what was taken before is still sent.)
+        This ends the stream instead of leaving a gap in it. Messages that were already queued are still sent.
         """
         if view <= self._broken_view or self._queued_bytes + len(payload) > self._queued_max:
             self._broken_view = view
@@ -45,11 +45,11 @@ class OutboundStream:
         return True
 
     def can_send(self) -> bool:
-        """Whether `next_chunk` has one to give: a chunk to repeat, or new data that the window has room for."""
+        """Return whether a chunk must be retransmitted, or new data fits into the send window."""
         return self._resend > 0 or (bool(self._queue) and self._kept_bytes < WINDOW_BYTES)
 
     def next_chunk(self, limit: int, ack: int) -> Chunk:
-        """The next chunk to send. A new one carries at most `limit` bytes; a repeated one is as it was."""
+        """Return the next chunk to send. `limit` applies to new chunks only; retransmitted chunks keep their size."""
         if self._resend:
             chunk = self._kept[-self._resend]
             self._resend -= 1
@@ -73,7 +73,7 @@ class OutboundStream:
         return chunk
 
     def acknowledge(self, received: int) -> bool:
-        """Forget what arrived. False when the peer acknowledges a chunk that does not exist."""
+        """Discard acknowledged chunks. Return False if the peer acknowledged a chunk that was never sent."""
         if received > self._sequence:
             return False
         while self._acknowledged < received:
@@ -83,13 +83,13 @@ class OutboundStream:
         return True
 
     def rewind(self) -> None:
-        """Another link carries the stream from now on: all that is not acknowledged is to be sent again."""
+        """Mark all unacknowledged chunks for retransmission after a switch to another connection."""
         self._resend = len(self._kept)
 
     def drop_older_than(self, view: int) -> None:
-        """Forget waiting messages of earlier views: nobody would deliver them.
+        """Discard the queued messages of earlier views, which can no longer be delivered.
 
-        A message that is partly on its way is ended with a `cut` chunk, so that the next one starts clean.
+        A partly sent message is terminated with a `cut` chunk, so that the receiver discards it.
         """
         if self._offset and self._queue[0][0] < view:
             first_view = self._queue[0][0]
@@ -101,29 +101,29 @@ class OutboundStream:
 
 
 class InboundStream:
-    """Invariant: chunks are taken in the order of their numbers, each once; whole messages come out."""
+    """Reassembles messages from chunks, accepting each chunk once and in sequence."""
 
     def __init__(self, message_max: int = MESSAGE_BYTES_MAX) -> None:
-        """`message_max`: the longest message, in bytes; as much may wait for a view that is not installed here yet."""
+        """`message_max` limits both the size of a message and the total held for views that are not installed yet."""
         self._held_max = message_max
         self.received = 0
-        """The number of the newest chunk that was taken."""
+        """The sequence number of the last accepted chunk."""
         self.unacknowledged_bytes = 0
         self.unacknowledged_chunks = 0
         self._parts: list[bytes] = []
         self.partial_bytes = 0
-        """How much of the message that is not complete yet has come."""
+        """The number of bytes received of the incomplete message."""
         self.held: deque[tuple[int, bytes]] = deque()
         """Whole messages of views that are not installed here yet, in order."""
         self._held_bytes = 0
         self._broken_view = 0
-        """The newest view of which messages could not be held: the rest of it is lost with them."""
+        """The latest view for which a message had to be dropped. Its later messages are dropped too."""
 
     def take(self, chunk: Chunk) -> tuple[int, bytes] | None:
-        """Take the next chunk; a repeated one changes nothing, and neither does one after a gap.
+        """Accept a chunk, and return the view and payload if it completes a message.
 
-        (After a gap: the tail of a link that broke; the sender repeats from the gap on another link.) Returns the
-        view and payload of the message that is complete now.
+        Duplicates and chunks after a gap are ignored. A gap results from a failed connection, and the sender
+        retransmits from there on another one.
         """
         self.unacknowledged_chunks += 1
         if chunk.sequence != self.received + 1:
@@ -140,13 +140,13 @@ class InboundStream:
         return chunk.view, parts[0] if len(parts) == 1 else b"".join(parts)
 
     def acknowledge(self) -> int:
-        """The number to acknowledge now."""
+        """Return the sequence number to acknowledge, and reset the counts of unacknowledged data."""
         self.unacknowledged_bytes = 0
         self.unacknowledged_chunks = 0
         return self.received
 
     def hold(self, view: int, payload: bytes) -> bool:
-        """Keep a message until its view is installed. False when too much is held: it and its successors are lost."""
+        """Hold a message until its view is installed. If the buffer is full, break the stream and return False."""
         if view <= self._broken_view or self._held_bytes + len(payload) > self._held_max:
             self._broken_view = max(view, self._broken_view)
             return False
@@ -159,7 +159,7 @@ class InboundStream:
         return view <= self._broken_view
 
     def release(self, view: int) -> list[bytes]:
-        """The held messages of this view, in order; those of earlier views are forgotten, later ones stay."""
+        """Return the held messages of a view in order, and discard those of earlier views."""
         ready = [payload for number, payload in self.held if number == view]
         self.held = deque((number, payload) for number, payload in self.held if number > view)
         self._held_bytes = sum(len(payload) for _, payload in self.held)

@@ -1,10 +1,8 @@
-"""Reliable, ordered messages between the members' controllers, over any number of links to each peer (pure core).
+"""Reliable, ordered delivery of controller messages over redundant connections (pure core).
 
-For each ordered pair of lives (a life is a node's name with its generation) there is one numbered stream of chunks.
-The sender keeps what was not acknowledged, so that the stream goes on without loss or repetition on another link
-when one ends. A message carries the number of the view it was sent in and is delivered only within that view.
-
-The rules, and why they are safe, are in docs/design/membership.md.
+Each ordered pair of incarnations has one stream of numbered chunks. The sender keeps unacknowledged chunks, so the
+stream continues on another connection without loss or duplication. A message is delivered only within the view in which
+it was sent. See docs/design/membership.md.
 """
 
 from collections.abc import Iterable
@@ -35,20 +33,20 @@ from ipc.timers import SetTimer, TimerFired
 from ipc.units import Milliseconds
 
 TURN_BYTES_MAX = 64 * 1024
-"""Stream data that one call of `handle` may send: the shell gets back to heartbeats between two turns."""
+"""The maximum data that one call of `handle` sends, so that large messages do not delay heartbeats."""
 
 ACK_DELAY_MS = 50
-"""How long an acknowledgement may wait for a chunk that takes it along."""
+"""How long an acknowledgement is delayed in order to piggyback it on a chunk."""
 
 ACK_AT_ONCE_BYTES = 256 * 1024
-"""So much received and not acknowledged is acknowledged at once, or the sender's window would run empty."""
+"""The amount of received data that triggers an immediate acknowledgement, to keep the sender's window open."""
 
 TURN_TIMER = "session.turn"
 ACK_TIMER = "session.ack"
 
 
 class _Peer:
-    """Both streams with one life of one peer, and the links that lead there."""
+    """The inbound and outbound streams and the connections for one incarnation of a peer."""
 
     def __init__(self, member: Member, message_max: int) -> None:
         self.member = member
@@ -57,16 +55,16 @@ class _Peer:
         self.links: list[int] = []
         """Links that are up, in the order in which they came up."""
         self.resumed: set[int] = set()
-        """The links on which the peer said what it has: only these may carry our stream."""
+        """The connections on which the peer has sent `Resume`. Only these can carry the outbound stream."""
         self.active: int | None = None
-        """The link that carries our stream; chosen by us alone, the peer may use another one for its own."""
+        """The connection that carries the outbound stream. The peer may choose a different one for its own."""
 
 
 class Session:
-    """All streams of one node. Owns the promise: each message once, in order, within its view, or not at all."""
+    """Manages all message streams of a node. Each message is delivered at most once, in order and within its view."""
 
     def __init__(self, me: Member, message_max: int = MESSAGE_BYTES_MAX) -> None:
-        """`message_max`: the longest message that is taken, in bytes."""
+        """`message_max` is the maximum message size in bytes."""
         self._me = me
         self._message_max = message_max
         self._peers: dict[str, _Peer] = {}
@@ -76,7 +74,7 @@ class Session:
         self._ack_asked = False
 
     def handle(self, event: SessionEvent, now: Milliseconds) -> list[SessionEffect]:
-        """Take one event; the effects are to be performed in order."""
+        """Handle one event and return the effects to perform, in order."""
         effects: list[SessionEffect] = []
         match event:
             case PeerLinkUp(member, link):
@@ -115,7 +113,7 @@ class Session:
         effects.append(SendSegment(member, link, Resume(received=peer.inbound.received)))
 
     def _replace(self, member: Member, effects: list[SessionEffect]) -> _Peer:
-        """Streams start anew with each life: what was meant for the old one must not reach the new one."""
+        """Create fresh streams for a peer's new incarnation, which must not receive messages meant for the old one."""
         old = self._peers.get(member.name)
         if old is not None:
             effects += [CloseLink(old.member, link, "a later life of this node is here") for link in old.links]
@@ -134,9 +132,9 @@ class Session:
             self._choose_link(peer)
 
     def _choose_link(self, peer: _Peer) -> None:
-        """Take the oldest link on which the peer told what it has; all that is not acknowledged is sent again there.
+        """Move the outbound stream to the oldest resumed connection, and retransmit all unacknowledged chunks.
 
-        What the peer told may be out of date, which costs repeated chunks (dropped by their number), never a gap.
+        An outdated acknowledgement causes only duplicates, which the peer drops. It never causes a gap.
         """
         for link in peer.links:
             if link in peer.resumed:
@@ -212,7 +210,7 @@ class Session:
         return self._view is not None and member in self._view.members
 
     def _refuse(self, peer: _Peer, link: int, reason: str, effects: list[SessionEffect]) -> None:
-        """A peer that breaks the protocol loses the link; the streams stay as they were."""
+        """Close a connection after a protocol violation. The state of the streams is unchanged."""
         self._link_down(peer.member, link)
         effects.append(CloseLink(peer.member, link, reason))
         effects.append(
@@ -243,14 +241,14 @@ class Session:
                 continue
             peer = self._peers.get(member.name)
             if peer is not None and peer.member.generation > member.generation:
-                continue  # a later life is here already: nobody is left to read what the view's member should get
+                continue  # the peer has restarted, so the intended recipient no longer exists
             if peer is None or peer.member != member:
                 peer = self._replace(member, effects)
             if not peer.outbound.queue(view, payload):
                 effects.append(StreamBroken(member, "it does not take what is sent to it; the queue is full"))
 
     def _send_turn(self, peers: Iterable[_Peer], now: Milliseconds, effects: list[SessionEffect]) -> None:
-        """Send what the windows allow, at most TURN_BYTES_MAX, the peers taking turns; ask for the next turn."""
+        """Send up to TURN_BYTES_MAX to the peers in round-robin order, and set a timer if more is ready."""
         if self._turn_asked:
             return
         budget = TURN_BYTES_MAX
@@ -281,7 +279,7 @@ class Session:
                     effects.append(SendSegment(peer.member, link, Ack(received=peer.inbound.acknowledge())))
 
     def _rotate(self) -> None:
-        """Let another peer begin the next turn, so that none waits behind a large document for another."""
+        """Rotate the order of the peers, so that a large message to one does not starve the others."""
         if self._peers:
             name = next(iter(self._peers))
             self._peers[name] = self._peers.pop(name)

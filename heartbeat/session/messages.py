@@ -1,4 +1,4 @@
-"""What the session core is told, what it asks for, and the segments that travel on the streams."""
+"""The events and effects of the session core, and the segments that it sends over TCP."""
 
 import msgspec
 
@@ -6,23 +6,23 @@ from heartbeat.messages import Delivered, Member, View
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 
-# segments: what travels on a link between two sessions
+# segments sent between two sessions
 
 
 class Resume(msgspec.Struct, frozen=True, tag="r", array_like=True):
-    """First segment on every link, both ways: the last chunk of your stream that I have (0: none)."""
+    """The first segment in each direction of a connection. It gives the last chunk received so far, or 0."""
 
     received: int
 
 
 class Ack(msgspec.Struct, frozen=True, tag="a", array_like=True):
-    """All chunks up to this number arrived; the sender may forget them."""
+    """Acknowledges all chunks up to this sequence number."""
 
     received: int
 
 
 class Chunk(msgspec.Struct, frozen=True, tag="c", array_like=True):
-    """A piece of a message. Numbers start with 1 and have no gaps within the stream of two lives."""
+    """A fragment of a message. Chunks between two incarnations are numbered consecutively from 1."""
 
     sequence: int
     view: int
@@ -30,9 +30,9 @@ class Chunk(msgspec.Struct, frozen=True, tag="c", array_like=True):
     last: bool
     """The message is complete with this chunk."""
     cut: bool
-    """The message ends here unfinished (its view is over): forget what came of it."""
+    """Whether the message was aborted because its view ended. The receiver discards its earlier chunks."""
     ack: int
-    """As in Ack, for the other direction."""
+    """A piggybacked acknowledgement for the opposite direction."""
     data: bytes
 
 
@@ -42,14 +42,14 @@ Segment = Resume | Ack | Chunk
 
 
 class PeerLinkUp(msgspec.Struct, frozen=True, tag=True):
-    """An authenticated stream connection to this life of a peer exists. `link` is never used again for another."""
+    """An authenticated connection to a peer was established. `link` is a connection number that is never reused."""
 
     peer: Member
     link: int
 
 
 class PeerLinkDown(msgspec.Struct, frozen=True, tag=True):
-    """That connection is gone; what was sent on it may or may not have arrived."""
+    """A connection to a peer closed. Data sent on it may or may not have arrived."""
 
     peer: Member
     link: int
@@ -64,7 +64,7 @@ class SegmentReceived(msgspec.Struct, frozen=True, tag=True):
 
 
 class SendPayload(msgspec.Struct, frozen=True, tag=True):
-    """Send to these members of view `view`; empty `to`: to every other member."""
+    """Send a payload to the members in `to`, or to all other members if it is empty."""
 
     to: tuple[str, ...]
     view: int
@@ -78,11 +78,11 @@ class MembersChanged(msgspec.Struct, frozen=True, tag=True):
 
 
 class MembersLost(msgspec.Struct, frozen=True, tag=True):
-    """This node is in no view any more: nothing is sent or delivered until the next one."""
+    """This node has lost its view. No messages are sent or delivered until it installs another one."""
 
 
 class LifeChanged(msgspec.Struct, frozen=True, tag=True):
-    """This node goes on with a new generation: all streams end, their contents are forgotten."""
+    """This node has started a new incarnation. All streams and their queued data are discarded."""
 
     me: Member
 
@@ -95,7 +95,7 @@ SessionEvent = (
 
 
 class SendSegment(msgspec.Struct, frozen=True, tag=True):
-    """Put this segment on this connection."""
+    """Send a segment on a connection."""
 
     peer: Member
     link: int
@@ -111,7 +111,7 @@ class CloseLink(msgspec.Struct, frozen=True, tag=True):
 
 
 class StreamBroken(msgspec.Struct, frozen=True, tag=True):
-    """Messages to or from this member were lost: the view can't go on with it (membership suspects it)."""
+    """Messages to or from a member were lost, so the current view must end."""
 
     peer: Member
     reason: str

@@ -1,4 +1,4 @@
-"""The node's other processes, kept alive and ended in order, whatever carries the messages between nodes.
+"""Start, restart and stop the node's executor and controller, independently of the cluster stack.
 
-`supervisor` decides, `children` starts and watches, `events` has what they are told and ask for.
+`supervisor` is the pure core, `events` defines its events and effects, and `children` manages the processes.
 """

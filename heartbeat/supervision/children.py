@@ -1,4 +1,4 @@
-"""The node's child processes: started once nothing of an earlier life is there, watched by pidfd, ended at the end."""
+"""Start the daemon's child processes once their predecessors have exited, watch them by pidfd, and terminate them."""
 
 import asyncio
 import contextlib
@@ -23,11 +23,11 @@ LOCK_POLL_S = 0.1
 LAST_WORDS_LOCK = "last-words.lock"
 _WELL = "exit code 0"
 END_S_MAX = 5.0
-"""How long children may take to end after SIGTERM, when nothing of the cluster's runs here any more."""
+"""How long child processes may take to exit after SIGTERM, once all resources are stopped."""
 
 Give = Callable[[ProcessStarted | ProcessExited], None]
 CommandOf = Callable[[str], tuple[list[str], dict[str, str]]]
-"""The command of a child by its name, and what its environment needs beside ours."""
+"""A function that returns the command line and additional environment for a named child process."""
 
 
 @dataclass(slots=True)
@@ -36,11 +36,11 @@ class _Watched:
     pid: int
     pidfd: int
     popen: subprocess.Popen[bytes] | None
-    """None: the child of an earlier heartbeat."""
+    """The process object, or None if a previous heartbeat daemon started the process."""
 
 
 class Children:
-    """Performs StartProcess and KillProcess; gives ProcessStarted and ProcessExited."""
+    """Starts and kills child processes for the supervisor, and reports their start and exit as events."""
 
     def __init__(
         self,
@@ -50,7 +50,7 @@ class Children:
         give: Give,
         note: Callable[[Note], None],
     ) -> None:
-        """`output`: the file that the children's standard output and error go to."""
+        """`output` is the file that receives the children's standard output and standard error."""
         self._directories = directories
         self._command_of = command_of
         self._output = output
@@ -60,49 +60,49 @@ class Children:
         self._watched: dict[int, _Watched] = {}
         self._none_left = asyncio.Event()
         self._earlier: list[Path] = []
-        """Locks that an earlier heartbeat's executor, and who speaks for that life, held when this one began."""
+        """The locks that a previous daemon's executor or crash announcer held when this daemon started."""
         self.deaths: dict[ProcessName, Death] = {}
-        """The last one of each, those aside that ended in good order."""
+        """The last unexpected exit of each child process."""
 
     def find_earlier(self) -> bool:
-        """Whether something of an earlier heartbeat is still at work here; no lrmd is started beside it."""
+        """Return whether a previous daemon's executor or crash announcer is still running. lrmd then waits for it."""
         run = self._directories.run
         self._earlier = [path for path in (run / "lrmd.lock", run / LAST_WORDS_LOCK) if is_locked(path)]
         return bool(self._earlier)
 
     def start(self, process: ProcessName) -> None:
-        """Start it as soon as no process of an earlier life holds its lock."""
+        """Start a child process as soon as its predecessor has released its lock."""
         task = asyncio.get_running_loop().create_task(self._start(process))
         self._starting[process] = task
         task.add_done_callback(_raise_mistakes)
 
     def attached(self, event: ChildAttached) -> None:
-        """A child connected. One of an earlier life is watched too, and no other is started beside it."""
+        """Adopt a connecting child that a previous daemon started, and cancel the start of its replacement."""
         if event.pid in self._watched:
             return
         waiting = self._starting.pop(event.process, None)
         if waiting is not None:
             waiting.cancel()
-        with contextlib.suppress(OSError):  # gone already: the end of its connection tells that
+        with contextlib.suppress(OSError):  # it has already exited, which its closed connection reports
             self._watch(event.process, event.pid, None)
 
     def kill(self, pid: int) -> None:
-        """SIGKILL, to exactly this process."""
+        """Send SIGKILL to a child by pidfd, which is safe against PID reuse."""
         watched = self._watched.get(pid)
         if watched is not None:
             _signal(watched, signal.SIGKILL)
 
     def starvation(self) -> list[ProcessStarved]:
-        """How long each has waited for a processor."""
+        """Return the total time that each child has waited for a CPU."""
         return [ProcessStarved(each.process, each.pid, starved_ms(each.pid)) for each in self._watched.values()]
 
     def reopen_logs(self) -> None:
-        """SIGHUP to all: the file that they write to was renamed."""
+        """Send SIGHUP to all children, so that they reopen their log file."""
         for watched in self._watched.values():
             _signal(watched, signal.SIGHUP)
 
     async def end_all(self) -> None:
-        """SIGTERM to all, SIGKILL to those that are still there after END_S_MAX."""
+        """Send SIGTERM to all children, and SIGKILL to any that remain after END_S_MAX."""
         for task in self._starting.values():
             task.cancel()
         for watched in self._watched.values():
@@ -113,7 +113,7 @@ class Children:
         self.kill_all()
 
     def kill_all(self) -> None:
-        """SIGKILL to all that are there."""
+        """Send SIGKILL to all children."""
         for watched in list(self._watched.values()):
             _signal(watched, signal.SIGKILL)
 
@@ -127,7 +127,7 @@ class Children:
                 self._note(Note("warning", "process.waiting", text, {"process": process}))
             await asyncio.sleep(LOCK_POLL_S)
         if process == "lrmd":
-            self._earlier = []  # from now on that lock is held by who will speak for this very life
+            self._earlier = []  # from now on, this daemon's own processes hold these locks
         self._starting.pop(process, None)
         try:
             popen = self._spawn(process)
@@ -140,7 +140,7 @@ class Children:
         self._give(ProcessStarted(process, popen.pid))
 
     def run_apart(self, module: str) -> None:
-        """Run a module as a program that outlives this process: nobody waits for it."""
+        """Run a module as a detached process that outlives the daemon."""
         try:
             self._spawn(module)
         except OSError as error:
@@ -184,10 +184,10 @@ class Children:
 
 
 def _make_killable(pid: int) -> None:
-    """Where memory runs out, the kernel spares this process, if its unit says so; and all that it started, by descent.
+    """Remove the protection from the OOM killer that a process inherited from the systemd unit.
 
-    Services are started by lrmd, and must not be spared: one that takes all memory would cost the machine. For lrmd
-    itself the loss is small: it is as little as heartbeat, and what it runs survives it.
+    Resources inherit the setting from lrmd, and a protected resource that leaks memory would take down the machine. The
+    risk for lrmd is low, because it is small and its resources survive it.
     """
     with contextlib.suppress(OSError):
         Path(f"/proc/{pid}/oom_score_adj").write_text("0", encoding="ascii")

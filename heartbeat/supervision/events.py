@@ -1,4 +1,4 @@
-"""What the supervisor is told, and what it asks for."""
+"""The events and effects of the process supervisor."""
 
 import msgspec
 
@@ -8,7 +8,7 @@ from ipc.supervision import ExecutorState, ProcessName, SupervisorToChild
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 
 SUPERVISOR_TIMERS = "supervisor."
-"""The names of its timers begin so."""
+"""The prefix of the supervisor's timer names."""
 
 # events
 
@@ -18,31 +18,31 @@ class Begin(msgspec.Struct, frozen=True, tag=True):
 
 
 class StopNodeAsked(msgspec.Struct, frozen=True, tag=True):
-    """Somebody asked for the node to stop in good order (`heartbeat stop`, SIGTERM)."""
+    """A clean shutdown of the node was requested, by `heartbeat stop` or SIGTERM."""
 
     reason: str
     within_ms: int = 0
-    """The machine goes down after so long; 0: it stays on."""
+    """The time until the machine shuts down, or 0 if it is not shutting down."""
 
 
 class ProcessStarted(msgspec.Struct, frozen=True, tag=True):
-    """StartProcess was done."""
+    """A child process was started."""
 
     process: ProcessName
     pid: int
 
 
 class ProcessExited(msgspec.Struct, frozen=True, tag=True):
-    """A process that StartProcess began has ended, or could not be started (`pid` 0)."""
+    """A child process has exited. `pid` is 0 if it could not be started."""
 
     process: ProcessName
     pid: int
     status: str
-    """In words: `exit code 1`, `signal KILL`, `cannot be started: ...`."""
+    """A description such as `exit code 1` or `signal KILL`."""
 
 
 class ProcessStarved(msgspec.Struct, frozen=True, tag=True):
-    """Before a timer of the supervisor: how long a child has waited for a processor in all its life."""
+    """The total time that a child has waited for a CPU, reported before each supervisor timer fires."""
 
     process: ProcessName
     pid: int
@@ -50,7 +50,7 @@ class ProcessStarved(msgspec.Struct, frozen=True, tag=True):
 
 
 class ChildAttached(msgspec.Struct, frozen=True, tag=True):
-    """A child connected and said who it is."""
+    """A child process connected to the daemon and identified itself."""
 
     process: ProcessName
     pid: int
@@ -64,19 +64,19 @@ class ChildDetached(msgspec.Struct, frozen=True, tag=True):
 
 
 class ExecutorReported(msgspec.Struct, frozen=True, tag=True):
-    """lrmd said whether anything is active or in flight."""
+    """The executor reported whether any resource is active or any operation is in flight."""
 
     state: ExecutorState
 
 
 class ControllerTold(msgspec.Struct, frozen=True, tag=True):
-    """What crmd says of this node's processes."""
+    """The controller sent a keepalive or a shutdown message."""
 
     message: StopReady | StopWaits | StillHere
 
 
 class CompanyChanged(msgspec.Struct, frozen=True, tag=True):
-    """Whether other nodes are in the view, which may take over what runs here."""
+    """Reports whether the view contains other nodes that could take over this node's resources."""
 
     accompanied: bool
 
@@ -100,19 +100,22 @@ SupervisorEvent = (
 
 
 class ToController(msgspec.Struct, frozen=True, tag=True):
-    """Tell crmd; dropped when it is not attached (Welcome tells the rest when it comes)."""
+    """Send a message to the controller.
+
+    If it is not attached, drop the message; `Welcome` brings it up to date later.
+    """
 
     message: HeartbeatToController
 
 
 class TellExecutor(msgspec.Struct, frozen=True, tag=True):
-    """Tell lrmd; dropped when it is not attached."""
+    """Send a message to the executor, or drop it if the executor is not attached."""
 
     message: SupervisorToChild
 
 
 class StartProcess(msgspec.Struct, frozen=True, tag=True):
-    """Start this child once no process of an earlier life holds its lock; then ProcessStarted, later ProcessExited."""
+    """Start a child once its predecessor has released its lock. `ProcessStarted` and `ProcessExited` follow."""
 
     process: ProcessName
 
@@ -125,14 +128,14 @@ class KillProcess(msgspec.Struct, frozen=True, tag=True):
 
 
 class EndHeartbeat(msgspec.Struct, frozen=True, tag=True):
-    """End the daemon. Nothing is performed after it."""
+    """Exit the daemon. No later effect is performed."""
 
     code: int
     reason: str
 
 
 class SayGoodbye(msgspec.Struct, frozen=True, tag=True):
-    """To the messaging layer: nothing runs here any more, say goodbye to the peers and exit."""
+    """Announce to the peers that this node is leaving, and then exit. All managed resources have stopped."""
 
     reason: str
 

@@ -1,14 +1,12 @@
-"""Keeps the node's two children alive, tells what became of crmd, and takes the node down in good order (pure core).
+"""The pure core that keeps lrmd and crmd running and shuts the node down cleanly.
 
-Starting: lrmd, then crmd; the node may join once lrmd has said that nothing unknown is active here and crmd is there.
-Respawning: at once; a child that dies for the third time within a minute waits longer and longer.
-Limits for a child (to attach, to come back, to say that it is there) count the chances that it had: `ipc.patience`.
-Stopping, one phase after the other: crmd moves resources away, lrmd stops what is left and exits, the node says
-goodbye and ends. A goodbye tells the peers that nothing runs here, and they act on it without fencing: so it is said
-only after lrmd reported that it is empty. Where that fails the node leaves without one.
-
-Surrendering: as soon as crmd counts as gone, the peers may start elsewhere what runs here. With fencing they fence
-first; without, this node has to stop everything before it says that its crmd is gone.
+- Startup: lrmd starts before crmd. The node may join once both are attached and lrmd knows the state of its resources.
+- Restart: a dead child is restarted immediately, with exponential backoff from the third death within a minute.
+  Timeouts exclude time in which the child could not run (`ipc.patience`).
+- Shutdown: crmd moves resources away, lrmd stops the rest and exits, and the node announces that it is leaving. Peers
+  then start its resources without fencing it, so the announcement is sent only if lrmd reported that all have stopped.
+- Controller failure: once crmd is reported as gone, peers may start this node's resources. Without fencing, the node
+  must therefore stop them before it reports that.
 """
 
 from dataclasses import dataclass
@@ -42,26 +40,26 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
 
 DEATHS_MAX = 3
-"""So many deaths within DEATHS_WINDOW_MS make crmd count as gone, and any child wait before it is started again."""
+"""After this many deaths within DEATHS_WINDOW_MS, restarts are delayed and crmd is reported as gone."""
 
 DEATHS_WINDOW_MS = 60_000
 ATTACH_MS = 20_000
 """A child that runs but does not attach within this time is killed and started again."""
 
 HANG_MS = 10_000
-"""A crmd that has said StillHere and is silent for so long hangs: it is killed, and a new one started."""
+"""A controller that stops sending keepalives for this long is killed and restarted."""
 
 BACKOFF_FIRST_MS = 1000
 BACKOFF_MAX_MS = 30_000
 MOVING_MS_MAX = 20 * 60_000
-"""How long resources may take to be moved away while there is no crmd that sees to it."""
+"""The timeout for moving resources away during a shutdown, which applies only while crmd is not attached."""
 
 EMPTYING_MS_MAX = 20 * 60_000
-"""How long lrmd may take to stop what crmd left."""
+"""The timeout for lrmd to stop the remaining resources."""
 
 _EMPTYING_BOUND = f"; after {EMPTYING_MS_MAX // 60_000} min it leaves as a lost node"
 SURRENDER_MS_MAX = 60_000
-"""Without fencing: how long lrmd may take to stop everything before the peers are told that crmd is gone."""
+"""Without fencing, how long lrmd may take to stop all resources before crmd is reported as gone."""
 
 _BOUND_TIMER = "supervisor.bound"
 _PHASE_TIMER = "supervisor.phase"
@@ -72,7 +70,7 @@ _MACHINE_TIMER = "supervisor.machine"
 
 
 class NodePhase(Enum):
-    """Where the node is between its start and its end; it only goes forward."""
+    """The node's progress from running to shut down. Phases are never revisited."""
 
     RUNNING = "running"
     MOVING = "moving resources away"
@@ -81,20 +79,20 @@ class NodePhase(Enum):
 
 
 class ChildState(Enum):
-    """Where a child is."""
+    """The lifecycle state of a child process."""
 
     ABSENT = "not started"
-    """Not there, and not wanted (any more)."""
+    """The process is not running, and no start is pending."""
     STARTING = "starting"
-    """StartProcess was asked for; the shell waits until no process of an earlier life is there."""
+    """A start was requested. The I/O shell waits for any predecessor to exit."""
     WAITING = "waiting to be started again"
-    """It died too often: a timer will ask for StartProcess."""
+    """The restart is delayed, for example after repeated crashes."""
     RUNNING = "running, not attached"
     ATTACHED = "running"
 
 
 class _Child:
-    """What is known of one child. `pid` is 0 unless it is there."""
+    """The supervisor's record of a child process. `pid` is 0 while it is not running."""
 
     def __init__(self, name: ProcessName) -> None:
         self.name: ProcessName = name
@@ -103,7 +101,7 @@ class _Child:
         self.deaths: list[Milliseconds] = []
         self.timer = f"supervisor.{name}"
         self.starved_ms = 0
-        """How long this process has waited for a processor, as the shell said last."""
+        """The last reported total time that the process has waited for a CPU."""
 
     @property
     def alive(self) -> bool:
@@ -112,16 +110,16 @@ class _Child:
 
 @dataclass(slots=True)
 class _Limit:
-    """Something that a child has to do in time."""
+    """A running timeout for a child process."""
 
     child: _Child
     patience: Patience
     starved_ms: int
-    """The child's at the last step."""
+    """The child's total CPU wait time at the last timer step."""
 
 
 class Supervisor:
-    """Owns the children's and the node's phases."""
+    """The state machine for the child processes and the node's shutdown."""
 
     def __init__(self, crmd_restart_bound_ms: int = 5000) -> None:
         self._crmd_restart_bound_ms = crmd_restart_bound_ms
@@ -135,53 +133,54 @@ class Supervisor:
         self._stop_reason = ""
         self._machine_goes_down = False
         self.left_running: tuple[str, ...] = ()
-        """What lrmd is to leave alone when the node stops."""
+        """The resources that lrmd must leave running when the node stops."""
         self._waits = ""
-        """What crmd waits for while it moves resources away."""
+        """The controller's explanation of why the shutdown is waiting."""
         self._surrender_reason = ""
-        """While not empty, lrmd stops everything because crmd is gone and nothing fences."""
+        """The reason why lrmd is draining the node after crmd failed without fencing, or an empty string."""
         self._fencing = True
         self._accompanied = False
         self._limits: dict[str, _Limit] = {}
-        """By timer: the last one that was set."""
+        """The most recent timeout for each timer name."""
 
     @property
     def phase(self) -> NodePhase:
-        """Where the node is between its start and its end."""
+        """The node's current shutdown phase."""
         return self._phase
 
     @property
     def controller(self) -> PeerState:
-        """What the peers should know of this node's crmd."""
+        """The controller state to advertise to the peers."""
         if self._controller == "gone" and not self._fencing and not self._accompanied:
-            # Alone it keeps what it runs, and who comes acts on what he heard before the view.
+            # A lone node keeps its resources running. A joining peer acts on the state that it received before the
+            # view, so that state must not be "gone".
             return "emptying"
         return self._controller
 
     @property
     def fencing(self) -> bool:
-        """Whether the cluster fences, as far as crmd said."""
+        """Whether fencing is enabled, as last reported by the controller."""
         return self._fencing
 
     @property
     def ready(self) -> bool:
-        """Whether the node may ask to be in a view.
+        """Whether the node may be a member of a view.
 
-        The first time this needs an executor that is empty or settled, and a controller. Later deaths of the two
-        leave the node in the cluster, and so does stopping, until all is stopped.
+        Initially this requires an attached controller and an executor that is empty or settled. The node then stays
+        ready, even if they crash, until its shutdown is complete.
         """
         return self._was_ready and self._phase is not NodePhase.OVER
 
     @property
     def processes(self) -> tuple[tuple[str, str], ...]:
-        """Name and state of each child, for `heartbeat status`; first the node itself, when it is stopping."""
+        """The name and state of each child for `heartbeat status`, preceded by the node's phase during a shutdown."""
         phase = self._phase
         following = {NodePhase.MOVING: f": {self._waits}" if self._waits else "", NodePhase.EMPTYING: _EMPTYING_BOUND}
         stopping = (("node", phase.value + following.get(phase, "")),) if phase is not NodePhase.RUNNING else ()
         return (*stopping, *((child.name, _describe(child)) for child in (self._lrmd, self._crmd)))
 
     def handle(self, event: SupervisorEvent, now: Milliseconds) -> list[SupervisorEffect]:
-        """Take one event; the effects are to be performed in order."""
+        """Handle one event and return the effects to perform, in order."""
         effects: list[SupervisorEffect] = []
         match event:
             case Begin():
@@ -228,7 +227,7 @@ class Supervisor:
         if executor and self._crmd.state is ChildState.ATTACHED:
             self._was_ready = True
 
-    # the life of a child
+    # child lifecycle
 
     def _start(self, child: _Child, effects: list[SupervisorEffect]) -> None:
         child.state = ChildState.STARTING
@@ -237,7 +236,7 @@ class Supervisor:
 
     def _started(self, child: _Child, pid: int, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         if child.alive:
-            return  # one of an earlier life attached meanwhile; the new one finds the lock held and exits
+            return  # a surviving child attached meanwhile; the new one finds the lock held and exits
         child.state, child.pid = ChildState.RUNNING, pid
         effects.append(self._limit(child.timer, child, ATTACH_MS, now))
         effects.append(_note("info", "process.started", f"{child.name} is started", child))
@@ -257,14 +256,14 @@ class Supervisor:
             if self._phase is NodePhase.MOVING:
                 effects.append(ToController(StopRequested(self._stop_reason)))
             return
-        self._executor_empty = self._executor_settled = False  # what an earlier lrmd said no longer counts
+        self._executor_empty = self._executor_settled = False  # discard the previous lrmd's report
         if self._phase is NodePhase.EMPTYING:
             effects.append(TellExecutor(StopEverything(self._stop_reason, self.left_running)))
         elif self._surrender_reason:
             effects.append(TellExecutor(StopEverything(self._surrender_reason)))
 
     def _detached(self, child: _Child, pid: int, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        """The connection ended. Usually the process did too, which the shell tells next; else it may come back."""
+        """Handle a child's disconnection. Usually its exit is reported next, but it may also reconnect."""
         if pid != child.pid or child.state is not ChildState.ATTACHED:
             return
         child.state = ChildState.RUNNING
@@ -331,7 +330,7 @@ class Supervisor:
             effects.append(KillProcess(child.name, child.pid))
             effects.append(self._limit(child.timer, child, ATTACH_MS, now))
 
-    # what the peers know of crmd
+    # the controller state that peers see
 
     def _controller_down(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         if len(_recent(self._crmd.deaths, now)) >= DEATHS_MAX:
@@ -352,14 +351,14 @@ class Supervisor:
         self._surrender("crmd is gone and nothing fences this node", now, effects)
 
     def _surrender(self, reason: str, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        """Where nothing fences, the peers start what runs here once they hear `gone`: so it is stopped before that.
+        """Without fencing, stop all resources before reporting the controller as gone, because peers then start them.
 
-        A node that is alone goes on as it is: nobody would take over, and crmd may come back.
+        A lone node keeps its resources, since no peer can take over and the controller may recover.
         """
         if self._fencing or self._phase is NodePhase.OVER or self._surrender_reason:
             return
         if self._phase is NodePhase.EMPTYING:
-            self._controller = "emptying"  # until it leaves, or its time to stop is over
+            self._controller = "emptying"  # until the node leaves or the stop times out
             return
         if not self._accompanied:
             return
@@ -371,7 +370,7 @@ class Supervisor:
             effects.append(TellExecutor(StopEverything(reason)))
 
     def _surrendered(self, effects: list[SupervisorEffect]) -> None:
-        """The peers may take over, and crmd begins anew."""
+        """Report the controller as gone so that peers can take over, and restart it."""
         self._surrender_reason = ""
         self._controller = "gone"
         effects.append(CancelTimer(_SURRENDER_TIMER))
@@ -387,7 +386,7 @@ class Supervisor:
         self._stop_reason = reason
         effects.append(Note("notice", "node.stopping", f"This node stops: {reason}"))
         if self._controller in ("gone", "emptying"):
-            self._surrender_reason = ""  # what lrmd has begun is now a part of leaving
+            self._surrender_reason = ""  # the drain in progress becomes part of the shutdown
             effects.append(CancelTimer(_SURRENDER_TIMER))
             self._empty(now, effects)
             return
@@ -396,7 +395,7 @@ class Supervisor:
             effects.append(ToController(StopRequested(reason)))
 
     def _end_within(self, within_ms: int, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        """A machine that goes down waits for no bound of the cluster's: the last fifth of its time is lrmd's."""
+        """Set the deadlines for a system shutdown, reserving the last fifth of the time for lrmd's stops."""
         if within_ms and not self._machine_goes_down:
             self._machine_goes_down = True
             effects.append(SetTimer(_LAST_CALL_TIMER, Milliseconds(now + within_ms * 4 // 5)))
@@ -414,7 +413,7 @@ class Supervisor:
             effects.append(TellExecutor(StopEverything(self._stop_reason, self.left_running)))
 
     def _leave(self, child: _Child, effects: list[SupervisorEffect]) -> None:
-        """The safety of a goodbye: lrmd reported that it is empty, and has exited since, so nothing can start."""
+        """Announce a clean leave. This is safe because lrmd reported no active resources and has since exited."""
         if self._phase is NodePhase.OVER:
             return
         assert child is self._lrmd
@@ -423,7 +422,7 @@ class Supervisor:
         effects.append(SayGoodbye(self._stop_reason))
 
     def _leave_without_goodbye(self, reason: str, effects: list[SupervisorEffect]) -> None:
-        """Something may still be active here: the peers must take this node for lost, and fence it if they fence."""
+        """Exit without a leave announcement, so that peers treat this node as lost. Resources may still be active."""
         self._phase = NodePhase.OVER
         text = f"This node leaves without a goodbye, so that the others treat it as lost: {reason}"
         effects.append(Note("critical", "node.failed_stop", text))
@@ -442,7 +441,9 @@ class Supervisor:
         return patience.step(now)
 
     def _next_step(self, timer: str, now: Milliseconds) -> SetTimer | None:
-        """None where this timer is no limit for a child, or the limit is used up."""
+        """Return the next timer step of a child's timeout, or None if it has expired or `timer` is not such a
+        timeout.
+        """
         limit = self._limits.get(timer)
         if limit is None:
             return None
@@ -469,7 +470,8 @@ class Supervisor:
             effects.append(_note("error", "process.hangs", text, self._crmd))
             effects.append(KillProcess(self._crmd.name, self._crmd.pid))
         elif name == _PHASE_TIMER and self._phase is NodePhase.MOVING and self._crmd.state is ChildState.ATTACHED:
-            # It has its own bound (shutdown-escalation) and knows what is to be left alone; one that hangs is killed.
+            # crmd has its own timeout (shutdown-escalation) and knows which resources to leave running. If it hangs, it
+            # is killed.
             effects.append(SetTimer(_PHASE_TIMER, Milliseconds(now + MOVING_MS_MAX)))
         elif name == _PHASE_TIMER and self._phase is NodePhase.MOVING:
             text = "crmd did not move the resources away in time; lrmd stops them"

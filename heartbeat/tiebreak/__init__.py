@@ -1,10 +1,10 @@
-"""What decides between two nodes that do not hear each other.
+"""Tiebreakers that decide which node of a two-node cluster continues after a network partition.
 
-- `evidence`: what is found out of the absent node, as quorum needs it
-- `messages`: what nodes and the arbiter say to each other
-- `arbiter`: the third machine's core, which gives its vote to one of the two
-- `vote`: a node's side of that
-- `ping_node`: the addresses of ha.cf's `ping` and `ping_group` lines
-- `heartbeat.quorum.state` has these together, as a node needs them
-- `arbiter_daemon`, `arbiter_link`: the shells of the arbiter, and of a node that asks it
+- `heartbeat.tiebreak.evidence`: the inputs to the quorum decision
+- `heartbeat.tiebreak.messages`: the protocol between the nodes and the arbiter
+- `heartbeat.tiebreak.arbiter`, `heartbeat.tiebreak.arbiter_daemon`: the arbiter's core and I/O shell
+- `heartbeat.tiebreak.vote`, `heartbeat.tiebreak.arbiter_link`: a node's core and socket for that protocol
+- `heartbeat.tiebreak.ping_node`: the evaluation of ping replies
+
+`heartbeat.quorum.state` combines them.
 """

@@ -1,8 +1,8 @@
-"""The arbiter: a third machine that gives its vote to one of two nodes that do not hear each other (pure core).
+"""The pure core of the arbiter, a third machine that votes for one of two nodes after a network partition.
 
-It knows no views, no detector and no time but one: how long ago a node has spoken. All that counts is on its disk: who
-has the vote, and the newest view of that node when it got it. Why no two nodes go on by it at once is in
-docs/design/membership.md, "An arbiter".
+The arbiter takes no part in membership and only tracks when each node last contacted it. Its durable state is the
+holder of the vote and that node's latest view number. docs/design/membership.md explains why two nodes never use the
+vote at the same time.
 """
 
 from collections.abc import Mapping
@@ -14,40 +14,40 @@ from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
 from ipc.units import Milliseconds
 
 HEARD_MS = 3500
-"""Nodes speak every second. Who has missed three times counts as not heard."""
+"""The silence after which a node is considered unreachable. This is three missed requests at one per second."""
 FRESH_MS = 10_000
-"""An arbiter that knows nothing of two nodes gives its vote for so long only to one that had it before."""
+"""For this long after startup, an arbiter with no record of a cluster votes only for a node that held the vote."""
 PAIRS_MAX = 256
-"""So many clusters may share an arbiter."""
+"""The maximum number of clusters that can share an arbiter."""
 
 
 class CastingVote(msgspec.Struct, frozen=True):
-    """Where the vote between two nodes is."""
+    """The state of the arbiter's vote for one two-node cluster."""
 
     holder: str = ""
-    """Empty: both were together since."""
+    """The node that holds the vote, or an empty string if the vote is free."""
     view: int = 0
-    """The newest view of the holder when it got the vote, or the one in which both were together."""
+    """The holder's latest view number or, if the vote is free, the last view that both nodes shared."""
 
 
 class Arbiter:
-    """Owns the votes. The shell writes `votes` to the disk, wherever they changed, before it sends the answer."""
+    """Grants votes. The I/O shell must write any change of `votes` to disk before it sends the reply."""
 
     def __init__(self, me: Member, votes: Mapping[str, CastingVote], now: Milliseconds) -> None:
         self.votes = dict(votes)
-        """By the names of the two nodes, sorted, with a blank between them."""
+        """The vote of each cluster, keyed by its two node names, sorted and separated by a space."""
         self._me = me
         self._began_at = now
         self._heard: dict[str, tuple[int, int, Milliseconds]] = {}
-        """By node: generation and sequence of its newest question, and when that came."""
+        """The generation, sequence number and arrival time of each node's latest request."""
 
     def asked(self, ask: Ask, now: Milliseconds) -> ArbiterAnswer | None:
-        """Judge a question; None: it is no question of one of two nodes, or an older one."""
+        """Handle a node's request and return the reply, or None if the request is invalid or outdated."""
         name = ask.sender.name
         if len(ask.voters) != 2 or name not in ask.voters or list(ask.voters) != sorted(set(ask.voters)):
             return None
         if ask.arbiter != self._me.generation:
-            # Perhaps it was sent long ago, to an arbiter before this one. Who hears the answer asks again.
+            # The request may be a replay from before this arbiter started. A live node retries with the new generation.
             return ArbiterAnswer(self._me, ask.sequence, "", heard=False)
         newest = self._heard.get(name, (0, 0, now))
         if (ask.sender.generation, ask.sequence) <= newest[:2]:
@@ -63,7 +63,8 @@ class Arbiter:
 
     def _judge(self, vote: CastingVote, ask: Ask, now: Milliseconds, *, known: bool) -> CastingVote:
         name = ask.sender.name
-        # The holder's numbers only grow: it was with the other one after it had got the vote, and gave it up by that.
+        # View numbers only increase, so a later shared view means that the holder rejoined its peer and gave up the
+        # vote.
         free = not vote.holder or ask.together > vote.view
         if not ask.wants:
             if free or vote.holder == name:
@@ -78,6 +79,6 @@ class Arbiter:
         return CastingVote(name, ask.view)
 
     def _hears(self, name: str, now: Milliseconds) -> bool:
-        # One that has just begun has heard nobody yet, and that says nothing about who has the vote.
+        # Just after startup, assume that the holder is reachable until it has had time to send a request.
         heard_at = self._heard[name][2] if name in self._heard else self._began_at
         return now - heard_at < HEARD_MS

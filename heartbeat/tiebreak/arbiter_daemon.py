@@ -1,6 +1,6 @@
-"""The arbiter's process: `heartbeat arbiter` on a third machine. One socket, one small file, and the core.
+"""The arbiter daemon, which `heartbeat arbiter` runs on a third machine.
 
-It needs authkeys and nothing else of a node, and starts no other process.
+It uses one UDP socket and one state file, needs no configuration except authkeys, and starts no other process.
 """
 
 import os
@@ -31,7 +31,7 @@ from ipc.problems import render as render_problem
 FAILED, NOT_CONFIGURED = 1, 6
 _BYTES_MAX = 65_536
 _PKTINFO_BYTES = 20
-"""An IPv6 address and the number of an interface."""
+"""The size of struct in6_pktinfo: an IPv6 address and an interface index."""
 _FILE = "arbiter.state"
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -39,15 +39,15 @@ _decode = msgpack_decoder(Ask)
 
 
 class ArbiterState(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What must survive a power cut, as JSON."""
+    """The arbiter's durable state, stored as JSON."""
 
     generation: int
-    """Of this arbiter: it grows with each start."""
+    """A counter that increases each time the arbiter starts."""
     votes: dict[str, CastingVote] = {}
 
 
 def read_kept(path: Path) -> ArbiterState:
-    """What is on the disk. Raises OSError, or ValueError with what is wrong."""
+    """Read the arbiter's state file, or return an initial state if there is none. Raises OSError or ValueError."""
     try:
         return from_json(path.read_bytes(), ArbiterState)
     except FileNotFoundError:
@@ -58,7 +58,7 @@ def read_kept(path: Path) -> ArbiterState:
 
 
 def write_kept(path: Path, kept: ArbiterState) -> None:
-    """When this returns, it is there. Raises OSError."""
+    """Replace the arbiter's state file atomically and durably. Raises OSError."""
     new = path.with_suffix(".new")
     with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600), "wb") as file:
         file.write(msgspec.json.encode(kept))
@@ -73,10 +73,10 @@ def write_kept(path: Path, kept: ArbiterState) -> None:
 
 
 class Served:
-    """Questions come, answers go; a vote is on the disk before anybody hears of it."""
+    """Answers the nodes' requests, writing each vote to disk before replying."""
 
     def __init__(self, name: str, path: Path, keys: AuthKeys, log: TextIO) -> None:
-        """Raises OSError or ValueError when what is on the disk can't be used."""
+        """Load the state file and increase the generation. Raises OSError or ValueError if the file is unusable."""
         kept = read_kept(path)
         self._path = path
         self._kept = ArbiterState(kept.generation + 1, kept.votes)
@@ -89,17 +89,17 @@ class Served:
         self._sealer = DatagramSealer(keys, self._me, os.urandom(SALT_BYTES))
 
     def take_keys(self, keys: AuthKeys) -> None:
-        """Open and seal with these from now on."""
+        """Switch to new authentication keys."""
         self._opener.take(keys)
         self._sealer.use(keys.active)
 
     def note(self, note: Note) -> None:
-        """Tell people."""
+        """Write a log record."""
         self._log.write(render(note) + "\n")
         self._log.flush()
 
     def answer(self, data: bytes, source: str) -> bytes | None:
-        """What to send back; None: nothing. Raises OSError when a vote can't be written: then nobody is told."""
+        """Return the reply to a datagram, or None. If the vote cannot be saved, raise OSError without replying."""
         try:
             opened = self._opener.open(data, "arbiter")
             ask = _decode(opened.payload)
@@ -126,7 +126,7 @@ class Served:
 
 
 def main(arguments: list[str]) -> int:
-    """Serve until a signal ends it."""
+    """Run the arbiter until it is killed. Return an exit code on failure."""
     options = dict(zip(arguments[::2], arguments[1::2], strict=False))
     directories = NodeDirectories.from_environment()
     name = options.get("--node") or os.uname().nodename
@@ -152,7 +152,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _listen(address: str, port: int) -> socket.socket:
-    """Without an address: at all that the machine has, of both families. Raises OSError."""
+    """Bind a UDP socket to `address`, or to all IPv4 and IPv6 addresses if it is empty. Raises OSError."""
     if address or not socket.has_dualstack_ipv6():
         sock = socket.socket(family_of(address), socket.SOCK_DGRAM)
         sock.bind(socket_address(address, port))
@@ -165,8 +165,11 @@ def _listen(address: str, port: int) -> socket.socket:
 
 
 def _from_where_asked(came: list[tuple[int, int, bytes]]) -> list[tuple[int, int, bytes]]:
-    """A node takes answers from the address that it asks alone, and a machine may have many. The way is the routing
-    table's to choose, unless the address is link-local."""
+    """Return ancillary data that sends a reply from the address that received the request.
+
+    Nodes reject replies from any other address. The routing table selects the interface unless the address is
+    link-local.
+    """
     return [
         (level, kind, data if is_link_local(socket.inet_ntop(socket.AF_INET6, data[:16])) else data[:16] + bytes(4))
         for level, kind, data in came
@@ -174,7 +177,10 @@ def _from_where_asked(came: list[tuple[int, int, bytes]]) -> list[tuple[int, int
 
 
 def _serve(served: Served, sock: socket.socket, keys_path: Path) -> None:
-    """A vote that can't be written ends the process: what its core believes is not on the disk."""
+    """Answer requests until a vote cannot be saved.
+
+    The process must then exit, since its state differs from the disk.
+    """
     read_at = keys_path.stat().st_mtime_ns
     while True:
         data, came, _, source = sock.recvmsg(_BYTES_MAX, socket.CMSG_SPACE(_PKTINFO_BYTES))

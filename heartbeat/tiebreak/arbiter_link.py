@@ -1,4 +1,4 @@
-"""A node's way to the arbiter: a socket of its own, beside the links of ha.cf."""
+"""The UDP socket with which a node contacts the arbiter, separate from the cluster links."""
 
 import asyncio
 import contextlib
@@ -24,7 +24,7 @@ _decode = msgpack_decoder(ArbiterAnswer)
 
 
 class ArbiterLink:
-    """Sends questions, takes answers from that address alone."""
+    """Sends requests to the arbiter, and accepts replies only from its address."""
 
     def __init__(
         self,
@@ -34,7 +34,7 @@ class ArbiterLink:
         note: Callable[[Note], None],
         refused: Callable[[str, str], None],
     ) -> None:
-        """Without a place nothing is ever sent."""
+        """If `place` is None, no arbiter is configured and nothing is sent."""
         self._opener = DatagramOpener(keys)
         self._refused = refused
         self._socket: socket.socket | None = None
@@ -50,17 +50,17 @@ class ArbiterLink:
             self.close()
 
     def begin(self, give: Callable[[ArbiterAnswer], None]) -> None:
-        """Listen from now on."""
+        """Start passing the arbiter's replies to `give`."""
         self._give = give
         if self._socket is not None:
             asyncio.get_running_loop().add_reader(self._socket.fileno(), self._receive)
 
     def take(self, keys: AuthKeys) -> None:
-        """authkeys changed."""
+        """Switch to new authentication keys."""
         self._opener.take(keys)
 
     def send(self, question: bytes | None) -> None:
-        """Send a sealed question; what can't be sent is a question without an answer."""
+        """Send an authenticated request. A send error is treated like a lost packet."""
         if self._socket is not None and question is not None:
             with contextlib.suppress(OSError):
                 self._socket.sendto(question, socket_address(self._address, self._port))
@@ -86,7 +86,7 @@ class ArbiterLink:
     def close(self) -> None:
         """Close the socket."""
         if self._socket is not None:
-            with contextlib.suppress(RuntimeError):  # it was never begun
+            with contextlib.suppress(RuntimeError):  # no event loop is running yet
                 asyncio.get_running_loop().remove_reader(self._socket.fileno())
             self._socket.close()
             self._socket = None

@@ -1,4 +1,4 @@
-"""What a node knows of those that are not in its view, beside their silence."""
+"""The tiebreaker settings and observations that determine whether one of two nodes has quorum."""
 
 from typing import Literal
 
@@ -7,36 +7,42 @@ import msgspec
 from ipc.units import Milliseconds
 
 VoteState = Literal["needless", "given", "open", "refused", "kept"]
-"""Of the arbiter's vote: no arbiter decides; this node has it; it is needed and not given (yet); the other node has it
-and was heard by the arbiter lately; the other node has it, and the arbiter does not hear it either."""
+"""The state of the arbiter's vote from this node's point of view.
+
+- needless: no vote is required.
+- given: this node holds the vote.
+- open: the vote is required but has not been granted.
+- refused: the peer holds the vote and is in contact with the arbiter.
+- kept: the peer holds the vote but has lost contact with the arbiter.
+"""
 
 
 class Tiebreakers(msgspec.Struct, frozen=True):
-    """What ha.cf says about going on alone."""
+    """The ha.cf settings that decide whether a node may continue without its peer."""
 
     arbiter: str = ""
-    """Its name; empty: there is none."""
+    """The arbiter's name, or an empty string."""
     pings: bool = False
-    """There are addresses to ask."""
+    """Whether ping addresses are configured."""
     wait_for_all: bool = False
-    """A node that starts serves only once it was together with all nodes."""
+    """Whether a starting node must see all other nodes before it can have quorum."""
 
 
 class Evidence(msgspec.Struct, frozen=True):
-    """As far as this node can tell."""
+    """The fencing, arbiter and ping results that enter the two-node quorum decision."""
 
     down: tuple[str, ...] = ()
-    """Nodes that are off for certain: fenced, gone in good order, or by a person's word."""
+    """The nodes that are certainly down: fenced, stopped cleanly, or confirmed by an administrator."""
     vote: VoteState = "needless"
     arbiter: str = ""
     fencing: bool = False
-    """Whoever is taken for lost is switched off before anything is started in its place."""
+    """Whether a lost node is fenced before its resources are started elsewhere."""
     survivor_reaches: bool = True
-    """An address of `ping` has answered since the other node fell silent, or there is none that could tell."""
+    """Whether a ping address has replied since the peer went silent. Also true if no address is usable."""
     starter_reaches: bool = True
-    """One answers now, or none is configured."""
+    """Whether a ping address currently replies. Also true if none is configured."""
     reached_since: Milliseconds = Milliseconds(0)
-    """Since when one answers without a gap."""
+    """The time since which a ping address has been continuously reachable."""
 
 
 NOTHING = Evidence()

@@ -1,4 +1,4 @@
-"""What a node and the arbiter say to each other: one question, one answer, each in an authenticated datagram."""
+"""The request and reply that a node and the arbiter exchange in authenticated datagrams."""
 
 import msgspec
 
@@ -6,34 +6,37 @@ from heartbeat.messages import Member
 
 
 class Ask(msgspec.Struct, frozen=True, tag="ask", array_like=True):
-    """A node says how it stands, every second or more often, and asks for the vote where it needs it."""
+    """A node's status report to the arbiter, sent periodically. It also requests the vote when that is needed."""
 
     sender: Member
     sequence: int
-    """Grows within a generation."""
+    """A request counter that increases within a generation."""
     arbiter: int
-    """The generation of the arbiter that the sender heard last; 0: none. Another one takes no heed of the rest."""
+    """The arbiter generation that the sender last saw, or 0.
+
+    If it is outdated, the arbiter ignores the other fields.
+    """
     voters: tuple[str, ...]
-    """The two nodes, sorted: this vote is between them."""
+    """The sorted names of the cluster's two nodes."""
     view: int
     """The newest view that the sender has installed."""
     together: int
-    """The newest view of which the sender knows that both were in it; 0: none in this life."""
+    """The latest view that both nodes are known to have installed during this incarnation, or 0."""
     wants: bool
-    """The other node is not heard."""
+    """Whether the sender requests the vote because its peer is unreachable."""
     holds: bool
-    """The sender was given the vote, and goes on by it."""
+    """Whether the sender already holds the vote and relies on it."""
     down: bool
-    """The other node is off for certain."""
+    """Whether the peer is known to be down."""
 
 
 class ArbiterAnswer(msgspec.Struct, frozen=True, tag="answer", array_like=True):
-    """Who has the vote. It was on the arbiter's disk before this was sent."""
+    """The arbiter's reply, which names the holder of the vote. It is sent only after the vote is on disk."""
 
     sender: Member
     sequence: int
-    """That of the question."""
+    """The sequence number of the request."""
     holder: str
-    """Empty: nobody."""
+    """The node that holds the vote, or an empty string."""
     heard: bool
-    """The arbiter heard the holder lately."""
+    """Whether the holder contacted the arbiter recently."""

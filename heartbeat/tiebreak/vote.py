@@ -1,8 +1,8 @@
-"""A node's side of the arbiter's vote (pure core).
+"""A node's side of the arbiter protocol (pure core).
 
-Whoever needs the vote and does not get it stops, so both have to agree on whether it is needed. A node that does not
-hear the arbiter says so in its heartbeats. Two that say it go on without, as where there is no arbiter. Who hears the
-arbiter again takes its word back, and that counts once the other one has answered it.
+A node that needs the vote and does not get it stops its resources, so both nodes must agree on whether the vote is
+needed. A node that cannot reach the arbiter reports this in its heartbeats. If both do, they behave as if there were no
+arbiter. A node retracts the report when the arbiter returns, which takes effect once the peer acknowledges it.
 """
 
 from heartbeat.messages import Member
@@ -13,69 +13,69 @@ from ipc.units import Milliseconds
 
 
 class ArbitersVote:
-    """Owns what this life was told by the arbiter, and what it told the other node about that."""
+    """Tracks the arbiter's replies to this incarnation, and the arbiter mode agreed with the peer."""
 
     def __init__(self, configured: bool, silent_after_ms: int) -> None:
-        """`silent_after_ms`: after so long without an answer the arbiter counts as away."""
+        """The arbiter is considered unreachable after `silent_after_ms` without a reply."""
         self.configured = configured
         self._silent_after_ms = silent_after_ms
         self._arbiter = 0
         self._sequence = 0
         self._answered = 0
         self._wanted_since = 0
-        """The first question of those that ask for the vote without a gap; 0: it is not wanted."""
+        """The sequence number of the first in the current series of vote requests, or 0 if the vote is not needed."""
         self._state: VoteState = "open"
         self._heard_at: Milliseconds | None = None
         self._asks_since: Milliseconds | None = None
         self.new_life()
 
     def new_life(self) -> None:
-        """What the life before was given, and said, is over."""
+        """Discard the previous incarnation's vote and its agreement with the peer."""
         self._sequence = self._answered = self._wanted_since = 0
         self._state = "open"
         self._asks_since = None
         self.stance: int = COUNTS_ON_ARBITER if self.configured else NO_ARBITER
-        """What heartbeats say."""
+        """The arbiter mode that heartbeats advertise."""
         self._claimed_by: int | None = 0
-        """The first heartbeat that took the word back; None: none was sent yet."""
+        """The first heartbeat that reported the arbiter as reachable again, or None if none has been sent."""
         self._claim_heard = True
         self._other: int | None = None
 
     def is_silent(self, now: Milliseconds) -> bool:
-        """Whether the arbiter did not answer for too long."""
+        """Return whether the arbiter's replies have timed out."""
         since = max(self._asks_since or now, self._heard_at or Milliseconds(0))
         return now - since > self._silent_after_ms
 
     # the other node
 
     def sent(self, sequence: int) -> None:
-        """A heartbeat with `stance` goes out."""
+        """Record that a heartbeat with the current arbiter mode was sent."""
         if self.stance == COUNTS_ON_ARBITER and self._claimed_by is None:
             self._claimed_by = sequence
 
     def other_said(self, stance: int, answered: int) -> None:
-        """A heartbeat of the other node, in our view. `answered`: which of ours it had heard; 0 for none."""
+        """Record the peer's arbiter mode. `answered` is the last heartbeat that the peer acknowledged, or 0."""
         self._other = stance
         if self._claimed_by is not None and answered >= self._claimed_by:
             self._claim_heard = True
 
     @property
     def agreed_stance(self) -> int:
-        """What the other node knows for certain: a word that was taken back holds until it has heard of that."""
+        """The arbiter mode in effect. WITHOUT_ARBITER applies until the peer has acknowledged its retraction."""
         return self.stance if self._claim_heard else WITHOUT_ARBITER
 
     @property
     def is_dispensed_with(self) -> bool:
-        """Whether both nodes would go on without it at present."""
+        """Whether both nodes have agreed to operate without the arbiter."""
         return self._goes_without()
 
     def _goes_without(self) -> bool:
-        """Whether both have said that they do without; a node without this directive, or an older one, always does."""
+        """Return whether both nodes operate without the arbiter. A peer with no arbiter configured always does."""
         mine = self.stance != COUNTS_ON_ARBITER or not self._claim_heard
         return mine and self._other in (NO_ARBITER, WITHOUT_ARBITER)
 
     def state(self) -> VoteState:
-        """For a node whose view lacks the other one."""
+        """Return the state of the vote, for a view that does not include the peer."""
         if not self.configured or self._other == NO_ARBITER:
             return "needless"
         if self._state == "open" and self._goes_without():
@@ -95,7 +95,7 @@ class ArbitersVote:
         down: bool,
         now: Milliseconds,
     ) -> Ask:
-        """The next question."""
+        """Return the next request to send to the arbiter."""
         self._sequence += 1
         if not wants:
             self._wanted_since, self._state = 0, "open"
@@ -109,7 +109,7 @@ class ArbitersVote:
         return Ask(me, self._sequence, self._arbiter, voters, view, together, wants, holds, down)
 
     def _take_stance(self, now: Milliseconds) -> None:
-        """Only while the other node is heard: it has to know."""
+        """Update the arbiter mode. Call this only while the peer is reachable, because it must learn of the change."""
         if self.is_silent(now) and self.stance == COUNTS_ON_ARBITER:
             self.stance = WITHOUT_ARBITER
             self._claimed_by, self._claim_heard = None, False
@@ -117,7 +117,7 @@ class ArbitersVote:
             self.stance = COUNTS_ON_ARBITER
 
     def answer(self, answer: ArbiterAnswer, me: str, now: Milliseconds) -> bool:
-        """The arbiter's word. True: it is another life of it, which has to be asked again."""
+        """Process the arbiter's reply. Return True if the arbiter has restarted and the request must be repeated."""
         if answer.sender.generation < self._arbiter:
             return False
         if answer.sender.generation > self._arbiter:

@@ -1,1 +1,1 @@
-"""Membership (pure): who is heard, which view is wanted, and how nodes agree on it."""
+"""The pure cores of the membership protocol: failure detection, member selection and agreement on views."""

@@ -1,7 +1,7 @@
-"""Two-phase agreement on one view: numbers, votes and rounds. Which view is wanted is the membership's business.
+"""Two-phase agreement on a view. `heartbeat.views.membership` chooses the view to propose.
 
-A vote is given once for a number, in all lives of a node, because it is on disk first. A view is installed only when
-all its members voted for it. So two views with the same number have no member in common.
+A node votes at most once for each view number, even across restarts, because it stores the number on disk first. A view
+is installed only if all its members voted for it. Two views with the same number therefore have no member in common.
 """
 
 from dataclasses import dataclass, field
@@ -17,7 +17,7 @@ from ipc.units import Milliseconds
 
 ROUND_TIMER = "membership.round"
 VOTES_PER_RESEND = 16
-"""More votes take longer to come, and are waited for as much longer before they are asked for again."""
+"""The resend delay grows by one interval for each group of this many missing votes."""
 
 
 class Agreed(msgspec.Struct, frozen=True):
@@ -28,7 +28,7 @@ class Agreed(msgspec.Struct, frozen=True):
 
 
 class RoundFailed(msgspec.Struct, frozen=True):
-    """This node's proposal came to nothing. `missing`: who did not answer; `by` and `reason`: who refused it, why."""
+    """This node's proposal failed, because the `missing` nodes did not reply or the node `by` rejected it."""
 
     view: View
     missing: tuple[str, ...] = ()
@@ -41,20 +41,20 @@ AgreementEffect = SendDatagram | Persist | SetTimer | Agreed | RoundFailed
 
 @dataclass(slots=True)
 class Ballot:
-    """The newest vote of this node: for its own proposal, or for another's."""
+    """This node's latest vote, for its own or another node's proposal."""
 
     view: View
     origins: tuple[int, ...]
     until: Milliseconds
-    """Other proposals wait until then for the outcome."""
+    """The end of the round. Competing proposals wait until then."""
     cast: bool = False
-    """The vote is on disk, and so may count. Until then nobody knows of it, and it can be forgotten without a trace."""
+    """Whether the vote is on disk. Until then it is not sent and can be safely discarded."""
     accepted: set[str] = field(default_factory=set)
-    """Who voted for it, as far as this node, being the coordinator, knows."""
+    """The members whose votes this node has received as coordinator."""
 
 
 class Agreement:
-    """Owns the numbers: what this node voted for only grows, and no number gets two votes of it."""
+    """Runs voting rounds, ensuring that this node votes for strictly increasing view numbers."""
 
     def __init__(self, me: Member, promises: DurablePromises, voted: int, resend_ms: int, round_ms: int) -> None:
         self._me = me
@@ -65,33 +65,36 @@ class Agreement:
         self._highest_seen = voted
         self._ballot: Ballot | None = None
         self._open: dict[ViewId, tuple[View, Milliseconds]] = {}
-        """Views that this node voted for and has not installed, with the time of the vote: others may have."""
+        """The views that this node voted for but has not installed, with the vote's time.
+
+        Peers may have installed them.
+        """
 
     def voted_without(self, member: Member, since: Milliseconds) -> bool:
-        """Whether a view without this life may be installed somewhere by a vote that was cast since then."""
+        """Return whether a vote cast since the given time could install a view that excludes `member`."""
         return any(member not in view.members and at >= since for view, at in self._open.values())
 
     @property
     def voted(self) -> int:
-        """The highest number that was voted for, its vote being on disk."""
+        """The highest view number for which this node has durably voted."""
         return self._voted
 
     @property
     def ballot(self) -> Ballot | None:
-        """The vote whose outcome is open."""
+        """This node's pending vote, if any."""
         return self._ballot
 
     @property
     def own_ballot(self) -> Ballot | None:
-        """The vote whose outcome is open, if it is for this node's own proposal."""
+        """The pending vote if it is for this node's own proposal, otherwise None."""
         return self._ballot if self._ballot is not None and self._ballot.view.coordinator == self._me.name else None
 
     def see_number(self, number: int) -> None:
-        """Somebody used this number: the next proposal goes above it."""
+        """Record a view number that another node has used, so that the next proposal exceeds it."""
         self._highest_seen = max(self._highest_seen, number)
 
     def forget_ballot(self) -> list[AgreementEffect]:
-        """The open vote must not lead to an installation any more (this node went on, or wants something else)."""
+        """Abandon the pending vote, and withdraw the proposal if it was this node's own."""
         ballot, self._ballot = self._ballot, None
         if ballot is None or ballot.view.coordinator != self._me.name or not ballot.cast:
             return []
@@ -100,7 +103,7 @@ class Agreement:
         return [SendDatagram(voters, Withdraw(self._me, view_id(ballot.view)))] if voters else []
 
     def withdrawn(self, view: ViewId) -> None:
-        """The coordinator gave up: this node waits for its proposal no more. The vote stays used."""
+        """Stop waiting for a proposal that its coordinator withdrew. The view number remains used."""
         self._open.pop(view, None)
         if self._ballot is not None and view_id(self._ballot.view) == view:
             self._ballot = None
@@ -110,13 +113,13 @@ class Agreement:
     def propose(
         self, members: tuple[Member, ...], origins: tuple[int, ...], now: Milliseconds
     ) -> list[AgreementEffect]:
-        """Vote for a new view of these members, sorted by name, and ask them to vote once the vote is on disk."""
+        """Propose a view with the given sorted members. It is sent once this node's own vote is on disk."""
         assert self._me in members, "a node proposes only views that it is in"
         number = max(self._voted, self._highest_seen) + 1
         return self._cast(Ballot(View(number, self._me.name, members), origins, self._end_of_round(now)), now)
 
     def accepted(self, accept: Accept) -> list[AgreementEffect]:
-        """A member voted for this node's proposal."""
+        """Count a vote for this node's proposal, and install the view if all members have voted."""
         ballot = self.own_ballot
         if ballot is None or view_id(ballot.view) != accept.view or accept.sender not in ballot.view.members:
             return []
@@ -124,7 +127,7 @@ class Agreement:
         return self._conclude(ballot)
 
     def refused(self, refuse: Refuse) -> list[AgreementEffect]:
-        """A member does not vote for this node's proposal; as all must, the round is over."""
+        """End the round because a member rejected this node's proposal."""
         self.see_number(refuse.voted)
         ballot = self.own_ballot
         if ballot is None or view_id(ballot.view) != refuse.view or refuse.sender not in ballot.view.members:
@@ -132,7 +135,7 @@ class Agreement:
         return [*self.forget_ballot(), RoundFailed(ballot.view, by=refuse.sender.name, reason=refuse.reason)]
 
     def round_timer(self, now: Milliseconds) -> list[AgreementEffect]:
-        """Ask those again that did not answer; give up when the round lasted too long."""
+        """Resend the proposal to members that have not replied, or fail the round if it has timed out."""
         ballot = self.own_ballot
         if ballot is None:
             return []
@@ -144,29 +147,29 @@ class Agreement:
     # voting
 
     def vote(self, propose: Propose, now: Milliseconds) -> list[AgreementEffect]:
-        """Vote for another's proposal that the membership agrees with; say so once the vote is on disk."""
+        """Vote for another node's proposal. The vote is sent once it is on disk."""
         return self._cast(Ballot(propose.view, propose.origins, self._end_of_round(now)), now)
 
     def has_voted_for(self, propose: Propose) -> bool:
-        """Whether this is the proposal of the open vote, come once more."""
+        """Return whether a proposal is a retransmission of the one that the pending vote is for."""
         ballot = self._ballot
         return ballot is not None and ballot.view == propose.view and ballot.origins == propose.origins
 
     def vote_again(self) -> list[AgreementEffect]:
-        """Repeat the answer to the open vote's coordinator."""
+        """Resend the pending vote to its coordinator."""
         ballot = self._ballot
         return [self._accept(ballot)] if ballot is not None and ballot.cast else []
 
     def may_vote(self, number: int) -> bool:
-        """Whether this number is above all that were voted for."""
+        """Return whether the view number is higher than any that this node has voted for."""
         return number > self._voted
 
     def refusal(self, propose: Propose, reason: RefusalReason) -> SendDatagram:
-        """Why this node does not vote, with the number that a further proposal must exceed."""
+        """Return the rejection of a proposal, including the number that the next proposal must exceed."""
         return SendDatagram((propose.sender.name,), Refuse(self._me, view_id(propose.view), self._voted, reason))
 
     def installed_elsewhere(self, view: ViewId) -> list[AgreementEffect]:
-        """Somebody says that this view is installed: if this node voted for it, then all its members did."""
+        """Install the view of the pending vote when a peer reports it as installed, which proves that all voted."""
         ballot = self._ballot
         if ballot is None or not ballot.cast or view_id(ballot.view) != view:
             return []
@@ -177,7 +180,7 @@ class Agreement:
     # both
 
     def promised(self, now: Milliseconds) -> list[AgreementEffect]:
-        """More is on disk than before: a vote that waited for it counts now."""
+        """Cast a vote that was waiting for a disk write, if the write has covered its number."""
         ballot = self._ballot
         if ballot is None or ballot.cast or not self._promises.covers(ballot.view.number):
             return []

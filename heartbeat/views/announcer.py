@@ -1,4 +1,4 @@
-"""What this node's heartbeats say, and when one is sent ahead of its time."""
+"""Build this node's heartbeats, and decide when a state change justifies sending one early."""
 
 import msgspec
 
@@ -14,7 +14,7 @@ EARLY_TIMER = "heartbeat.early"
 
 
 class Words(msgspec.Struct, frozen=True):
-    """What a heartbeat says apart from counters: a change of it is sent at once."""
+    """The heartbeat fields whose change triggers an early heartbeat."""
 
     status: NodeStatus
     view: ViewId | None
@@ -27,7 +27,7 @@ class Words(msgspec.Struct, frozen=True):
 
 
 class HeartbeatExtras(msgspec.Struct, frozen=True):
-    """What a heartbeat says besides, whenever one is sent."""
+    """The heartbeat fields whose change does not trigger an early heartbeat."""
 
     voted: int = 0
     answers: tuple[int, ...] = ()
@@ -37,7 +37,7 @@ class HeartbeatExtras(msgspec.Struct, frozen=True):
 
 
 class Announcer:
-    """The heartbeats of one life. Invariant: their sequence grows, and no two that are sent early are close."""
+    """Creates the consecutively numbered heartbeats of one incarnation, and rate-limits early ones."""
 
     def __init__(self, me: Member, timing: Timing) -> None:
         self._me = me
@@ -46,22 +46,22 @@ class Announcer:
         self._said: Words | None = None
         self._news: Words | None = None
         self._is_urgent = False
-        """Of `_news`, which wait for their time."""
+        """Whether the pending change in `_news` must be sent as soon as possible."""
         self._lost_at: Milliseconds | None = None
-        """Since when they have a loss."""
+        """The time since which the pending change has included a lost peer."""
         self._said_at = Milliseconds(0)
         self._early_at = Milliseconds(0)
 
     @property
     def sequence(self) -> int:
-        """The number of the newest one."""
+        """The sequence number of the latest heartbeat."""
         return self._sequence
 
     def is_due(self, words: Words, now: Milliseconds, *, is_adrift: bool = False, others: int = 0) -> SetTimer | bool:
-        """Whether to say something new at once, but not in floods: then a timer for the next possible time.
+        """Return whether to send an early heartbeat now, or a timer for when the rate limit allows it.
 
-        While many nodes start, each hears of another one every moment, and all would tell all of it.
-        `is_adrift`: the view is broken, and no other one is in sight. `others`: how many a first view waits for.
+        The limit prevents a flood while many nodes start. `is_adrift` means that the view is broken and no replacement
+        is being voted on. `others` is the number of peers that the first view waits for.
         """
         if words == self._said:
             return False
@@ -89,8 +89,11 @@ class Announcer:
         return Milliseconds(max(soonest, self._lost_at + wait_ms, 0 if is_adrift else latest))
 
     def _cannot_wait(self, words: Words, said: Words, others: int) -> bool:
-        """The loss of the view or the controller; a view that is new by the word of its coordinator, which stands for
-        an Install that is lost; the last that the first view has waited for."""
+        """Return whether a state change is urgent.
+
+        Urgent changes are the loss of the view or the controller, the arrival of the last node needed for the first
+        view, and a new view that this node coordinates. That heartbeat substitutes for a lost `Install`.
+        """
         if not words.installed and _is_complete(words, others) and not _is_complete(said, others):
             return True
         if words.view != said.view and (words.view is None or words.view.coordinator == self._me.name):
@@ -98,7 +101,7 @@ class Announcer:
         return words.controller not in (said.controller, "up")
 
     def say(self, words: Words, aside: HeartbeatExtras, now: Milliseconds) -> SendDatagram:
-        """A heartbeat to all, now."""
+        """Return the effect that sends the next heartbeat to all nodes."""
         self._said, self._news, self._lost_at = words, None, None
         self._said_at = now
         self._sequence += 1

@@ -1,7 +1,7 @@
-"""Which nodes a view should have: the choice of a clique in the graph of who hears whom.
+"""Choose the members of a view as a clique in the connectivity graph.
 
-Two lives are connected when each says that it hears the other. A view must be a clique of that graph, or else a node
-would wait for messages of one that it can't hear.
+Two incarnations are connected if each reports receiving the other's heartbeats. A view must be a clique, because
+otherwise a member would wait for messages from a node that cannot reach it.
 """
 
 from collections import Counter
@@ -14,29 +14,29 @@ from heartbeat.packets import ViewId
 
 
 class Candidate(msgspec.Struct, frozen=True):
-    """A life that could be a member, as its newest heartbeat describes it."""
+    """A potential member, as described by its latest heartbeat."""
 
     member: Member
     view: ViewId | None
     view_size: int
     hears: frozenset[Member]
-    """It may have the life itself: then all that hear the same share one set, which is looked at once."""
+    """The nodes that the candidate receives from. It may include itself, so that equal sets are checked only once."""
     late: bool
-    """It was silent for longer than warntime: where somebody must be dropped, drop it first."""
+    """Whether the candidate has been silent for longer than warntime. Such candidates are excluded first."""
 
 
 def connected(one: Candidate, other: Candidate) -> bool:
-    """Whether each hears the other."""
+    """Return whether two candidates receive each other's heartbeats."""
     return one.member in other.hears and other.member in one.hears
 
 
 def is_clique(candidates: Sequence[Candidate]) -> bool:
-    """Whether all hear each other."""
+    """Return whether all candidates receive each other's heartbeats."""
     return next(_unheard(candidates), None) is None
 
 
 def _unheard(candidates: Sequence[Candidate]) -> Iterator[tuple[Member, Member]]:
-    """Who of these does not hear whom."""
+    """Yield each (receiver, sender) pair of candidates for which heartbeats do not arrive."""
     everyone = frozenset(candidate.member for candidate in candidates)
     missing = {hears: everyone - hears for hears in {candidate.hears for candidate in candidates}}
     return ((one.member, other) for one in candidates for other in missing[one.hears] if other != one.member)
@@ -45,15 +45,17 @@ def _unheard(candidates: Sequence[Candidate]) -> Iterator[tuple[Member, Member]]
 def choose(
     me: Candidate, others: Sequence[Candidate], keep: frozenset[Member], tear: bool = False
 ) -> tuple[Candidate, ...]:
-    """The best clique that contains `me`, in the order in which its members may propose it.
+    """Return the best clique that contains `me`, sorted by the members' priority for proposing it.
 
-    First come the members of `keep` (this node's view, as far as it is intact), then those that were heard on time;
-    within these the views with most candidates, then nodes without a view, then who has more connections, by name.
-    Members of another view are taken only if the whole view comes along; with `tear`, also if the result is larger
-    than that view. That, and keeping one's own view, is what ends every dispute over a node that hears two sides.
+    Members of `keep`, the intact part of the current view, are preferred. Further criteria are timely heartbeats, the
+    number of candidates from the same view, the number of connections, and the name.
 
-    Finding the largest clique is not tractable in general; this takes one greedy pass, which is exact where the graph
-    is a clique with some nodes torn off, and deterministic everywhere.
+    Another view is merged only as a whole. With `tear`, it may be split if the result is larger than that view.
+    Together with the preference for the current view, this ends any competition for a node that can reach two
+    partitions.
+
+    Finding a maximum clique is NP-hard, so this makes one deterministic greedy pass. The result is exact if the graph
+    is a clique with some nodes disconnected.
     """
     reachable = [other for other in others if connected(me, other)]
     refused: list[ViewId] = []
@@ -97,13 +99,13 @@ def _torn_views(clique: list[Candidate], keep: frozenset[Member], tear: bool) ->
 
 
 def _in_order_of_proposal(clique: list[Candidate]) -> tuple[Candidate, ...]:
-    """The strongest view's members first: they know most, and a node that joins waits to be asked."""
+    """Sort a clique so that the members of the largest existing view come first and joining nodes come last."""
     strength = _strength(clique)
     return tuple(sorted(clique, key=lambda one: (strength[one.view], one.member.name)))
 
 
 def _strength(candidates: Sequence[Candidate]) -> dict[ViewId | None, tuple[int, int, str]]:
-    """Sort keys of the candidates' views: more candidates first, then the later view; no view comes last."""
+    """Return sort keys that rank views by number of candidates and then by recency. Nodes without a view come last."""
     counts = Counter(candidate.view for candidate in candidates)
     return {
         view: (0, 0, "") if view is None else (-count, -view.number, view.coordinator) for view, count in counts.items()

@@ -1,7 +1,7 @@
-"""What became of the nodes outside the view (pure core): what a crmd that starts has to know at once.
+"""Remember whether former members are down or lost, so that a restarted controller can be informed (pure core).
 
-A life that said goodbye is down, and so is one of which crmd said that it was fenced. A later life of the same node
-that is seen in a view ends that knowledge; so does a gap in this node's own knowledge.
+An incarnation is down if it left cleanly or the controller reported it as fenced. The record is discarded when a later
+incarnation of that node joins, or when this node loses its view.
 """
 
 from heartbeat.messages import View
@@ -11,20 +11,20 @@ NEVER = Milliseconds(0)
 
 
 class Departed:
-    """Owns the lives that ended, by node."""
+    """Tracks which nodes outside the view are known to be down and which are lost."""
 
     def __init__(self) -> None:
         self._lives: dict[str, int] = {}
-        """The newest life of each node that was in a view with this one."""
+        """The latest generation of each node that has shared a view with this node."""
         self._down: dict[str, int] = {}
-        """The life that is known to be over."""
+        """The generation of each node that is known to be down."""
         self._lost: dict[str, Milliseconds] = {}
-        """When each of the others was lost: it may still be stopping what it runs."""
+        """The time at which each lost node was lost. It may still be stopping its resources."""
 
     def installed(
         self, view: View, left: tuple[str, ...], lost: tuple[str, ...] = (), detected_at: Milliseconds = NEVER
     ) -> None:
-        """Another view; `left` said goodbye, `lost` did not."""
+        """Record a new view. The nodes in `left` left cleanly, and those in `lost` did not."""
         self._down.update({name: self._lives.get(name, 0) for name in left})
         self._lost.update(dict.fromkeys(lost, detected_at))
         for member in view.members:
@@ -34,7 +34,7 @@ class Departed:
                 del self._down[member.name]
 
     def fenced(self, name: str, generation: int, view: View | None) -> None:
-        """crmd said so. Its word on a member of the view counts for exactly that life."""
+        """Record that a node was fenced. For a current member, the generation must match exactly."""
         if view is None:
             return
         if name not in view.names:
@@ -43,15 +43,15 @@ class Departed:
             self._down[name] = generation
 
     def forget(self) -> None:
-        """This node was in no view for a while: the others may have gone on."""
+        """Discard the list of down nodes, because they may restart unnoticed while this node has no view."""
         self._down.clear()
 
     def outside(self, view: View | None) -> tuple[str, ...]:
-        """The names, sorted; none while there is no view."""
+        """Return the sorted names of the non-members that are known to be down. Empty if there is no view."""
         return () if view is None else tuple(sorted(name for name in self._down if name not in view.names))
 
     def lost(self, view: View | None) -> tuple[tuple[str, ...], Milliseconds]:
-        """The names of those of which nothing is known, sorted, and when the last one was lost."""
+        """Return the sorted names of the lost nodes that are not known to be down, and the time of the latest loss."""
         down = self.outside(view)
         lost = {name: at for name, at in self._lost.items() if name not in down}
         return tuple(sorted(lost)), max(lost.values(), default=NEVER)

@@ -1,4 +1,4 @@
-"""The failure detector: which lives of which peers were heard within deadtime, with an exact timer for each peer."""
+"""The failure detector, which declares a peer lost exactly deadtime after its last heartbeat."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -17,19 +17,19 @@ DetectorEffect = SetTimer | CancelTimer | Note
 
 @dataclass(slots=True)
 class _Peer:
-    """The newest life of a peer that was ever heard; it is kept after its death, so that it can't come back."""
+    """The latest known incarnation of a peer. It is kept after a loss, so that old packets cannot revive the peer."""
 
     heartbeat: Heartbeat
     heard_at: Milliseconds
     alive: bool = True
     deaf_until: Milliseconds | None = None
-    """Suspected for another reason than silence: its heartbeats do not count before then."""
+    """The time until which the peer's heartbeats are ignored because it failed in another way."""
     circle: frozenset[Member] | None = None
-    """See `Detector.circle`; None until it is asked for."""
+    """The cached result of `Detector.circle`."""
 
 
 class Detector:
-    """Invariant: a life is in `heard` exactly while its newest heartbeat is younger than deadtime."""
+    """Tracks the live peers: those that are not suspected and whose latest heartbeat is younger than deadtime."""
 
     def __init__(self, deadtime_ms: int, warntime_ms: int) -> None:
         self._deadtime_ms = deadtime_ms
@@ -37,24 +37,24 @@ class Detector:
         self._peers: dict[str, _Peer] = {}
         self._heard: dict[str, Heartbeat] = {}
         self._lost: dict[str, tuple[Member, Milliseconds]] = {}
-        """The life of each peer that was lost last, and when."""
+        """The most recently lost incarnation of each peer, and the time of the loss."""
         self._goodbyes: dict[str, Member] = {}
-        """The life of each peer that said goodbye last."""
+        """The incarnation of each peer that most recently left cleanly."""
         self._hears: tuple[Member, ...] = ()
         self._circles: dict[frozenset[Member], frozenset[Member]] = {}
 
     @property
     def heard(self) -> Mapping[str, Heartbeat]:
-        """The newest heartbeat of each living peer, by name."""
+        """The latest heartbeat of each live peer, by name."""
         return self._heard
 
     @property
     def hears(self) -> tuple[Member, ...]:
-        """The living peers' lives, sorted by name."""
+        """The incarnations of the live peers, sorted by name."""
         return self._hears
 
     def circle(self, name: str) -> frozenset[Member]:
-        """A peer that is heard, and the lives that it hears. Equal ones are mostly one object, quick to compare."""
+        """Return a peer together with the nodes that it receives from. Equal sets are shared, for fast comparison."""
         peer = self._peers[name]
         if peer.circle is None:
             if len(self._circles) > len(self._peers):
@@ -64,39 +64,39 @@ class Detector:
         return peer.circle
 
     def retime(self, deadtime_ms: int, warntime_ms: int) -> list[DetectorEffect]:
-        """Other times count from now on, for the silences that have begun as well."""
+        """Apply new timeouts, including to peers that are already silent."""
         self._deadtime_ms, self._warntime_ms = deadtime_ms, warntime_ms
         return [self._timer(name, self._peers[name].heard_at) for name in self._heard]
 
     def is_superseded(self, member: Member) -> bool:
-        """Whether a later life of this node was ever heard."""
+        """Return whether a later incarnation of the member's node has been seen."""
         peer = self._peers.get(member.name)
         return peer is not None and peer.heartbeat.sender.generation > member.generation
 
     def all_understand(self, kind: int) -> bool:
-        """Whether all peers that were ever heard know this kind of packet, and there is one."""
+        """Return whether at least one peer has been seen and all seen peers support the given feature level."""
         return bool(self._peers) and all(peer.heartbeat.understands >= kind for peer in self._peers.values())
 
     def is_late(self, name: str, now: Milliseconds) -> bool:
-        """Whether this peer has been silent for longer than warntime: another's word that it is dead is likely."""
+        """Return whether a peer has been silent for longer than warntime."""
         peer = self._peers.get(name)
         return peer is None or now - peer.heard_at > self._warntime_ms
 
     def said_goodbye(self, member: Member) -> bool:
-        """Whether this life said that it leaves, even if a later life is here by now."""
+        """Return whether an incarnation announced that it is leaving, even if the node has since restarted."""
         return self._goodbyes.get(member.name) == member
 
     def lost_at(self, member: Member) -> Milliseconds | None:
-        """When this life was found dead here, None if it was not."""
+        """Return the time at which an incarnation was declared lost, or None."""
         life, at = self._lost.get(member.name, (None, None))
         return at if life == member else None
 
     def last_heard_of(self, names: tuple[str, ...]) -> Milliseconds | None:
-        """When any of these peers was heard last; None: never in this life of ours."""
+        """Return the time of the latest heartbeat from any of the named peers, or None if there was none."""
         return max((self._peers[name].heard_at for name in names if name in self._peers), default=None)
 
     def receive(self, heartbeat: Heartbeat, now: Milliseconds) -> tuple[bool, list[DetectorEffect]]:
-        """Take a peer's heartbeat. True when it says something new; old, repeated and reordered ones change nothing."""
+        """Process a heartbeat and return whether the peer's state changed, with the effects. Stale ones are ignored."""
         name = heartbeat.sender.name
         peer = self._peers.get(name)
         if peer is None:
@@ -154,11 +154,10 @@ class Detector:
         return changed, effects
 
     def expire(self, name: str, now: Milliseconds) -> tuple[bool, list[DetectorEffect]]:
-        """A peer's timer fired. True when the peer is dead now.
+        """Handle a peer's timer and return whether the peer is now lost, with the effects.
 
-        The timer is not moved by every heartbeat (with a hundred peers that would be most of the work): it is asked
-        for again, at the exact time, when it fires for a peer that was heard since. Of many peers all are moved then,
-        which saves as many wakings.
+        Resetting the timer on every heartbeat would dominate the CPU time in a large cluster. It is therefore
+        rescheduled only when it fires early. With many peers, all timers are rescheduled together to save wake-ups.
         """
         peer = self._peers.get(name)
         if peer is None or not peer.alive:
@@ -176,7 +175,7 @@ class Detector:
         ]
 
     def suspect(self, member: Member, reason: str, now: Milliseconds) -> list[DetectorEffect]:
-        """Count a living peer as dead for deadtime, whatever it sends: messages to or from it were lost."""
+        """Treat a live peer as lost for deadtime regardless of its heartbeats, for example after message loss."""
         peer = self._peers.get(member.name)
         if peer is None or not peer.alive or peer.heartbeat.sender != member:
             return []

@@ -1,16 +1,18 @@
-"""What this node has promised on disk: the generation it lives in, the numbers it voted for, the nodes with a vote."""
+"""Track which generation, view numbers and voter list this node has stored on disk."""
 
 from msgspec.structs import replace
 
 from heartbeat.events import DurableState, Persist
 
 RESERVE = 16
-"""How many view numbers are promised ahead. A vote for a number that is promised already needs no further write, so
-that a failover does not wait for the disk; a restart skips what was promised and not used."""
+"""The number of view numbers reserved on disk in advance.
+
+Voting for a reserved number needs no write, so a failover does not wait for the disk. A restart skips unused numbers.
+"""
 
 
 class DurablePromises:
-    """Knows what is on disk for certain. Invariant: nothing counts as promised before the shell said Persisted."""
+    """Tracks requested and completed writes of the durable state. A write counts only after `Persisted`."""
 
     def __init__(self, saved: DurableState) -> None:
         self._asked = saved
@@ -20,43 +22,45 @@ class DurablePromises:
 
     @property
     def synced(self) -> DurableState:
-        """What a crash at this instant would leave."""
+        """The state that is certain to survive a crash now."""
         return self._synced
 
     @property
     def asked(self) -> DurableState:
-        """What will be on disk when everything that was asked is done."""
+        """The state that will be on disk once all pending writes complete."""
         return self._asked
 
     def begin_life(self) -> Persist:
-        """A generation above all used ones, and a first reserve of view numbers."""
+        """Return the write that allocates a new generation and reserves view numbers for it."""
         return self._save(
             replace(self._asked, generation=self._asked.generation + 1, voted=self._asked.voted + RESERVE)
         )
 
     def keep_nodes(self, nodes: tuple[str, ...]) -> Persist:
-        """The list of nodes with a vote."""
+        """Return the write that stores a new list of voters."""
         return self._save(replace(self._asked, nodes=nodes))
 
     def contest(self, contested: bool) -> list[Persist]:
-        """Whether this one of two nodes goes on while the other one may do so, too. It is asked again after each write:
-        while the disk is busy this waits, so that no vote has to."""
+        """Return the write, if any, that stores `DurableState.contested`.
+
+        It is deferred while other writes are pending, so that it never delays a vote. Call this again after each write.
+        """
         if self._waiting or contested == self._asked.contested:
             return []
         return [self._save(replace(self._asked, contested=contested))]
 
     def covers(self, number: int) -> bool:
-        """Whether a vote for this view number could not be repeated after a crash at this instant."""
+        """Return whether a view number is reserved on disk, so that it cannot be reused after a crash."""
         return number <= self._synced.voted
 
     def reserve(self, number: int) -> list[Persist]:
-        """Promise this number and some ahead, unless enough is promised or asked already."""
+        """Return the write that reserves `number` and some beyond it, unless enough are already reserved."""
         if number + RESERVE // 2 <= self._asked.voted:
             return []
         return [self._save(replace(self._asked, voted=number + RESERVE))]
 
     def persisted(self, token: int) -> None:
-        """The shell wrote the state of this token, and with it everything that earlier ones held."""
+        """Record that the write with this token has completed, which supersedes all earlier writes."""
         state = self._waiting.pop(token, None)
         if state is None:
             return

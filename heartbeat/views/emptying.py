@@ -1,8 +1,7 @@
-"""Nodes whose messaging process died while their executor is still stopping what they ran (pure core).
+"""Track peers that are still stopping their resources after their heartbeat daemon died (pure core).
 
-Their last words say so. They are no members any more; what waits for them is only the start of their services
-elsewhere, and only where nothing fences them. Each word holds for a time that it names: a node that falls silent,
-because it lost its power or its network, is waited for no longer than that.
+Their crash announcements delay only the start of their resources elsewhere, and only without fencing. Each announcement
+has a validity period, which limits the wait for a node that then loses power or network access.
 """
 
 from heartbeat.messages import Member, View
@@ -17,17 +16,17 @@ EmptyingEffect = SetTimer | CancelTimer | Note
 
 
 class Emptying:
-    """Owns the lives that are waited for, by the name of their node."""
+    """Tracks the crashed peers that are still stopping their resources."""
 
     def __init__(self) -> None:
         self._lives: dict[str, Member] = {}
         self._over: dict[str, Member] = {}
-        """The life of each node that said its very last word: what it said before may come late."""
+        """The incarnation of each node that has sent its final announcement. Earlier announcements may arrive late."""
         self._failed: dict[str, Member] = {}
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """Their names, sorted."""
+        """The sorted names of the draining nodes."""
         return tuple(sorted(self._lives))
 
     def stop_failed(self, down: tuple[str, ...]) -> tuple[str, ...]:
@@ -35,7 +34,7 @@ class Emptying:
         return tuple(sorted(name for name in self._failed if name not in down))
 
     def heard(self, word: LastWord, now: Milliseconds) -> list[EmptyingEffect]:
-        """A last word of a life; the caller knows of no later one of this node."""
+        """Process a crash announcement. The caller must have checked that no later incarnation of the node is known."""
         name = word.sender.name
         known = self._lives.get(name)
         if self._over.get(name) == word.sender or (known is not None and known > word.sender):
@@ -61,14 +60,14 @@ class Emptying:
         return [CancelTimer(TIMER_PREFIX + name), note]
 
     def expire(self, name: str) -> list[EmptyingEffect]:
-        """A node's timer fired: it said nothing more."""
+        """Stop waiting for a node whose last announcement has expired."""
         if self._lives.pop(name, None) is None:
             return []
         text = f"{name} fell silent before it said that nothing runs there any more; it is waited for no longer"
         return [Note("warning", "peer.emptying_silent", text, {"peer": name})]
 
     def installed(self, view: View) -> list[EmptyingEffect]:
-        """A node that is back in a view, with a later life, tells itself what it runs."""
+        """Stop tracking nodes that have rejoined as a new incarnation, since they report their own resources."""
         for member in view.members:
             if member > self._failed.get(member.name, member):
                 del self._failed[member.name]

@@ -1,14 +1,14 @@
-"""View agreement: which view this node wants, which proposals it agrees with, and the view that it is in.
+"""The membership core, which decides when to propose a view and which proposals to accept.
 
-The rules (docs/design/membership.md says why they are safe):
+docs/design/membership.md explains why these rules are safe:
 
-- Two lives are connected when each says that it hears the other. A view is a clique of these (`clique`).
-- A node wants another view when a member is lost, leaves, went elsewhere, did not install the view within deadtime, or
-  does not hear another member; or when a larger clique contains the whole view. Nothing else counts.
-- The first of the clique proposes, with a number above all that it heard of. All members must vote (`agreement`).
-- A member votes if the number is above all that it voted for, it hears every member, the proposal is right about the
-  view that it comes from, and no other round is open.
-- When a member is missing and nothing is agreed on within deadtime, a node leaves its view.
+- A view is a set of incarnations that all receive each other's heartbeats (`heartbeat.views.clique`).
+- A node seeks a new view only if a larger clique contains the current view, or if a member is lost, leaves, joins
+  another view, fails to install the view within deadtime, or loses contact with another member.
+- The first node of the clique proposes a number above all that it has seen. Every member must vote (`agreement`).
+- A node votes if the number exceeds all its earlier votes, it receives heartbeats from every member, the proposal
+  states its previous view correctly, and no other round is open.
+- If a member is missing and no new view is agreed within deadtime, the node leaves its view.
 """
 
 import msgspec
@@ -46,7 +46,7 @@ LOOK_TIMER = "membership.look"
 
 
 class Dropped(msgspec.Struct, frozen=True):
-    """This node is in no view any more."""
+    """This node has left its view without installing another one."""
 
     reason: str
 
@@ -54,11 +54,11 @@ class Dropped(msgspec.Struct, frozen=True):
 MembershipEffect = SendDatagram | Persist | SetTimer | CancelTimer | Note | Installed | Dropped
 
 _Signature = tuple[tuple[Member, ...], tuple[int, ...]]
-"""The members of a wanted view, sorted by name, and the view that each comes from."""
+"""The sorted members of a desired view, and the number of each member's current view."""
 
 
 class Membership:
-    """One life of this node in the cluster. Invariant: this node is a member of `view`, and its number only grows."""
+    """The membership state of one incarnation. `view` always includes this node, and its number only increases."""
 
     def __init__(self, me: Member, timing: Timing, promises: DurablePromises, detector: Detector, voted: int) -> None:
         self._me = me
@@ -77,25 +77,25 @@ class Membership:
         self._confirmed_by = Milliseconds(0)
         self._wanted: _Signature | None = None
         self._tears = False
-        """The wanted view takes some members of another view and not all."""
+        """Whether the desired view would split another view."""
         self._rank = 0
         self._missed: tuple[str, ...] = ()
-        """Who did not answer in the last round that ended for want of answers."""
+        """The nodes that did not reply in the last round that timed out."""
         self._try_at = Milliseconds(0)
         self._grows_at = Milliseconds(0)
-        """Before then an intact view is not given up for a larger one."""
+        """The earliest time at which an intact view may be replaced by a larger one."""
         self._looked_at = Milliseconds(0)
         self._news_at: Milliseconds | None = None
-        """When the first news came that wait for the next look."""
+        """The arrival time of the oldest update that has not been evaluated yet."""
 
     @property
     def view(self) -> View | None:
-        """The installed view, None outside any."""
+        """The installed view, or None."""
         return self._view
 
     @property
     def installed(self) -> int:
-        """The highest view number that this life installed."""
+        """The highest view number that this incarnation has installed."""
         return self._installed
 
     @property
@@ -105,27 +105,27 @@ class Membership:
 
     @property
     def others(self) -> int:
-        """How many a first view waits for."""
+        """The number of peers that the first view waits for."""
         return len(self._expected) - 1
 
     @property
     def is_agreeing(self) -> bool:
-        """Whether this node counts votes, or its view has to be replaced."""
+        """Whether this node is collecting votes or its view must be replaced."""
         return self._agreement.own_ballot is not None or self._bound_at is not None
 
     @property
     def is_adrift(self) -> bool:
-        """Whether its view has to be replaced, and no other is being voted on."""
+        """Whether the view must be replaced and no replacement is being voted on."""
         return self._bound_at is not None and self._agreement.ballot is None
 
     def is_overdue(self, now: Milliseconds) -> bool:
-        """Whether its view had to be left by now, and the timer for that still waits for the processor."""
+        """Return whether the deadline for leaving a broken view has passed although its timer has not fired yet."""
         return self._bound_at is not None and now > self._bound_at and not self._is_intact(now)
 
     def vouches_for(self, member: Member, now: Milliseconds) -> bool:
-        """Whether this life is in our view, and no view without it can come of a vote of ours.
+        """Return whether `member` is in this node's view and no vote of this node can lead to its exclusion.
 
-        A vote for one counts until its coordinator must have given up, even if that paused amid the round.
+        A vote counts until its coordinator must have abandoned the round, even if the coordinator was paused.
         """
         bound = self._timing.round_ms + self._timing.deadtime_ms
         in_view = self._view is not None and member in self._view.members
@@ -134,28 +134,28 @@ class Membership:
     # events
 
     def begin(self, expected: tuple[str, ...], ready: bool, now: Milliseconds) -> list[MembershipEffect]:
-        """The life begins. A first view is formed when all expected nodes are here, or after initdead."""
+        """Start the protocol. The first view forms when all expected nodes are present, or after initdead."""
         self._expected = expected
         self._ready = ready
         return [SetTimer(INITDEAD_TIMER, Milliseconds(now + self._timing.initdead_ms)), *self._evaluate(now)]
 
     def retime(self, timing: Timing) -> None:
-        """Other times count for what begins from now on."""
+        """Apply new timeouts to future rounds and timers."""
         self._timing = timing
         self._agreement.resend_ms, self._agreement.round_ms = timing.resend_ms, timing.round_ms
 
     def set_ready(self, ready: bool, now: Milliseconds) -> list[MembershipEffect]:
-        """Whether this node may join a view (one that is in a view stays there)."""
+        """Set whether this node may join a view. This does not remove it from its current view."""
         self._ready = ready
         return self._evaluate(now)
 
     def close(self, now: Milliseconds) -> list[MembershipEffect]:
-        """Take in nobody from now on: only the members of this view know what this node will leave running."""
+        """Stop admitting new members, because only current members know which resources this node leaves running."""
         self._closed = True
         return self._evaluate(now)
 
     def heard(self, heartbeat: Heartbeat, changed: bool, now: Milliseconds) -> list[MembershipEffect]:
-        """The detector took this heartbeat; `changed`: it says something new."""
+        """Process a heartbeat that the failure detector accepted. `changed` is whether the peer's state changed."""
         self._agreement.see_number(heartbeat.voted)
         effects: list[MembershipEffect] = []
         if heartbeat.view is not None:
@@ -163,11 +163,11 @@ class Membership:
         return [*effects, *self._evaluate_soon(now)] if changed else effects
 
     def hearing_changed(self, now: Milliseconds) -> list[MembershipEffect]:
-        """The detector gave somebody up."""
+        """Re-evaluate the view after the failure detector declared a peer lost."""
         return self._evaluate(now)
 
     def packet(self, packet: AgreementPacket, now: Milliseconds) -> list[MembershipEffect]:
-        """A message of the agreement. Those of lives that this node does not hear are nobody's word."""
+        """Process a view agreement packet, unless its sender is not a live peer."""
         known = self._detector.heard.get(packet.sender.name)
         if known is None or known.sender != packet.sender or self._leaving:
             return []
@@ -185,11 +185,11 @@ class Membership:
                 return self._perform(self._agreement.installed_elsewhere(view), now)
 
     def promised(self, now: Milliseconds) -> list[MembershipEffect]:
-        """More of what this node promised is on disk."""
+        """Continue a vote that was waiting for a disk write."""
         return self._perform(self._agreement.promised(now), now)
 
     def timer(self, name: str, now: Milliseconds) -> list[MembershipEffect]:
-        """One of the timers named `membership.*` fired; each only makes this node look again."""
+        """Handle a `membership.*` timer by re-evaluating the current state."""
         if name == ROUND_TIMER:
             return self._perform(self._agreement.round_timer(now), now)
         if name == INITDEAD_TIMER:
@@ -200,7 +200,7 @@ class Membership:
         return self._evaluate(now)
 
     def leave(self, now: Milliseconds) -> list[MembershipEffect]:
-        """Leave the cluster in good order: the heartbeats say so from now on."""
+        """Leave the view and stop participating, for a clean shutdown."""
         self._leaving = True
         self._view = None
         return self._perform(self._agreement.forget_ballot(), now)
@@ -208,7 +208,7 @@ class Membership:
     # the wanted view
 
     def _evaluate_soon(self, now: Milliseconds) -> list[MembershipEffect]:
-        """One look for all the news that many peers tell together."""
+        """Re-evaluate the view, after a short delay if necessary to batch updates from many peers."""
         at = Milliseconds(self._looked_at + self._timing.look_ms(len(self._detector.heard)))
         if self._news_at is not None:
             return []
@@ -218,7 +218,7 @@ class Membership:
         return [SetTimer(LOOK_TIMER, at)]
 
     def _evaluate(self, now: Milliseconds) -> list[MembershipEffect]:
-        """Look at who hears whom, and work for another view where the present one is not the right one."""
+        """Check the connectivity between nodes, and seek a new view if the current one no longer matches it."""
         if self._leaving:
             return []
         known_at = now if self._news_at is None else self._news_at
@@ -233,7 +233,7 @@ class Membership:
         return [*effects, *self._pursue(wish, now)]
 
     def _is_intact(self, now: Milliseconds) -> bool:
-        """Whether the view's members are all there and hear each other; true outside a view."""
+        """Return whether all members are present and connected to each other. True if there is no view."""
         if self._view is None:
             return True
         if len(self._fit(now)) < len(self._view.members):
@@ -243,7 +243,7 @@ class Membership:
         return is_clique([self._myself(), *self._candidates(now, self._view.members)])
 
     def _fit(self, now: Milliseconds) -> frozenset[Member]:
-        """The members of the view that are still in it, as far as this node can tell."""
+        """Return the members that, according to their heartbeats, are still in the current view."""
         if self._view is None:
             return frozenset((self._me,))
         view = view_id(self._view)
@@ -257,11 +257,14 @@ class Membership:
             return False
         if heartbeat.view == view:
             return True
-        # It did not install the view yet, or it left it: `installed` tells these apart.
+        # The member has either not installed the view yet or already left it. `installed` shows which.
         return heartbeat.installed < view.number and now < self._confirmed_by
 
     def _watch_bound(self, intact: bool, known_at: Milliseconds) -> list[MembershipEffect]:
-        """Others count on the bound from when this node could know, however long the look was put off."""
+        """Start or cancel the deadline for leaving a broken view.
+
+        Peers rely on this deadline, so it runs from the arrival of the update, even if its evaluation was delayed.
+        """
         if intact and self._bound_at is not None:
             self._bound_at = None
             return [CancelTimer(BOUND_TIMER)]
@@ -271,10 +274,10 @@ class Membership:
         return []
 
     def _wish(self, intact: bool, now: Milliseconds) -> tuple[Candidate, ...] | None:
-        """The view that this node works for, in the order of proposal; None when it is content (or has to wait).
+        """Return the members of the desired view in proposal order, or None if no change is due.
 
-        Another view is torn apart only where nothing else helps, and after a wait (`_pursue`): where partitions meet,
-        their members are heard one after the other, and a view that is half heard will be there as a whole.
+        Another view is split only as a last resort and after a delay. When partitions merge, their members become
+        reachable one at a time, so a partly reachable view usually becomes fully reachable soon.
         """
         if self._view is None and (self._closed or not self._ready):
             return None
@@ -293,7 +296,7 @@ class Membership:
         return None
 
     def _may_find_more(self) -> bool:
-        """Whether so many are heard that a first view, or a larger one, can come of a search."""
+        """Return whether enough peers are reachable to form a first or larger view."""
         heard = self._detector.heard
         if self._view is not None:
             return len(heard) >= len(self._view.members)
@@ -302,7 +305,7 @@ class Membership:
         return any(heartbeat.view is not None for heartbeat in heard.values())
 
     def _may_form(self, clique: tuple[Candidate, ...]) -> bool:
-        """A node that starts waits for all that are expected, for a view to join, or for initdead to pass."""
+        """Return whether a first view may form: all expected nodes are present, a view exists, or initdead expired."""
         if self._initdead_passed or self._installed or any(one.view is not None for one in clique):
             return True
         names = {one.member.name for one in clique}
@@ -334,7 +337,7 @@ class Membership:
         ]
 
     def _pursue(self, wish: tuple[Candidate, ...], now: Milliseconds) -> list[MembershipEffect]:
-        """Propose the wanted view when it is this node's turn, and not again while the round lasts."""
+        """Propose the desired view when it is this node's turn, unless that proposal is already pending."""
         by_name = sorted(wish, key=lambda one: one.member)
         members = tuple(one.member for one in by_name)
         signature = members, tuple(0 if one.view is None else one.view.number for one in by_name)
@@ -355,7 +358,7 @@ class Membership:
         return [*withdrawal, *self._perform(self._agreement.propose(*signature, now), now)]
 
     def _held_until(self, now: Milliseconds) -> int:
-        """When this node need not wait for the outcome of another's proposal any more."""
+        """Return the time until which this node must wait for the outcome of another node's proposal."""
         ballot = self._agreement.ballot
         if ballot is None or ballot.view.coordinator == self._me.name or not self._hears_coordinator(ballot.view):
             return now
@@ -394,11 +397,10 @@ class Membership:
         )
 
     def _objection(self, propose: Propose, now: Milliseconds) -> RefusalReason | None:
-        """Why this node does not vote for a proposal; None when it does.
+        """Return the reason to reject a proposal, or None to vote for it.
 
-        A member's suspicion of others counts, so that one that does not hear a dead node any more need not wait for
-        all the others' detectors. An outsider's does not: it may not take this node out of an intact view, unless
-        the result is larger than what this node leaves.
+        A current member may exclude a node that this node still considers alive, so that a failover does not wait for
+        the slowest failure detector. An outsider may take this node out of an intact view only to form a larger one.
         """
         view = propose.view
         if not self._agreement.may_vote(view.number) or view.number <= self._installed:
@@ -416,10 +418,10 @@ class Membership:
         return "worse" if self._is_worse(propose, now) else None
 
     def _is_busy(self, view: View, now: Milliseconds) -> bool:
-        """One proposal at a time; of two for the same nodes the larger one wins, then the coordinator's name.
+        """Return whether the pending proposal takes precedence over a new one.
 
-        That order is the same everywhere, so that of several proposers one comes through. A proposal that leaves out
-        members of the open one never wins over it: this node would be torn between the two.
+        The larger view wins, and then the lower coordinator name. All nodes use this order, so one proposer succeeds. A
+        proposal never displaces another node's pending proposal if it omits any of that proposal's members.
         """
         ballot = self._agreement.ballot
         if ballot is None or now >= ballot.until or ballot.view.coordinator == view.coordinator:
@@ -444,7 +446,8 @@ class Membership:
             return False
         if propose.sender not in self._view.members:
             return len(members) <= len(fit)
-        # The coordinator's heartbeat that says whom it hears no more may still be on its way: the proposal says it.
+        # The coordinator's heartbeat that reports the loss may not have arrived yet, so infer the loss from the
+        # proposal.
         candidates = [
             msgspec.structs.replace(one, hears=one.hears & members) if one.member == propose.sender else one
             for one in self._candidates(now)
@@ -493,16 +496,16 @@ class Membership:
         elif failed.reason == "busy":
             delay_ms = (1 + self._rank) * resend
         elif failed.reason == "worse" and (self._view is None or failed.by not in self._view.names):
-            delay_ms = self._timing.deadtime_ms  # an outsider that is content will not change its mind soon
+            delay_ms = self._timing.deadtime_ms  # a node in another stable view will keep rejecting this
         self._try_at = Milliseconds(now + delay_ms)
         effects: list[MembershipEffect] = [_note_failed(failed)]
         return [*effects, *self._suspect_silent(failed.missing, now), *self._evaluate(now)]
 
     def _suspect_silent(self, missing: tuple[str, ...], now: Milliseconds) -> list[MembershipEffect]:
-        """Who sends heartbeats but twice did not vote is in the way of a view: the others must see it as lost.
+        """Treat nodes that send heartbeats but missed two votes as lost, because they block every new view.
 
-        Once may be a slow disk, which by the next round has promised enough numbers. Members of an intact view are
-        never suspected for it: they are asked on behalf of a node that wants to join, which can wait.
+        One missed vote may be due to a slow disk. Members of an intact view are exempt, because the vote then only
+        admits a new node, which can wait.
         """
         if not missing:
             return []

@@ -1,8 +1,8 @@
-"""Which versions of the protocol a node speaks, and what follows where two nodes have none in common. Pure.
+"""The supported protocol versions, and the handling of incompatible peers (pure).
 
-Within a version messages only gain fields with defaults, and kinds that are sent once every member knows them. Who
-changes them otherwise raises NEWEST, and goes on speaking the one before: so a cluster is updated node by node, over
-one version at a time.
+Within one version, messages may only gain fields with defaults, and new message types are sent only once every member
+supports them. Any other change must increase NEWEST and keep supporting the previous version, so that a rolling upgrade
+can advance one version at a time.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from heartbeat.packets import Heartbeat
 from ipc.note import Note
 
 OLDEST, NEWEST = 1, 1
-"""Version 1 is that of release 0.1.0, which does not say so."""
+"""The range of supported protocol versions. Release 0.1.0 uses version 1 but does not advertise it."""
 
 
 def is_understood(heartbeat: Heartbeat) -> bool:
@@ -22,13 +22,13 @@ def is_understood(heartbeat: Heartbeat) -> bool:
 
 
 class Strangers:
-    """The nodes with which this one has no version in common. They are not heard, whatever they say."""
+    """Tracks the peers that share no protocol version with this node. Their heartbeats are ignored."""
 
     def __init__(self) -> None:
         self._told: set[str] = set()
 
     def heard(self, heartbeat: Heartbeat) -> Iterator[Note]:
-        """Say once for each that it takes no part."""
+        """Yield an error the first time that an incompatible peer is seen."""
         name = heartbeat.sender.name
         if name not in self._told:
             self._told.add(name)
@@ -37,10 +37,10 @@ class Strangers:
 
 
 def why_to_leave(heartbeat: Heartbeat, *, in_view: bool) -> str:
-    """Why this node must not go on beside the sender; empty: it may.
+    """Return the reason why this node must exit after seeing an incompatible peer, or an empty string.
 
-    Of two clusters that don't hear each other each would take the other one for lost. So whoever comes to a cluster
-    that is there leaves, and of two that both begin the older one.
+    Incompatible nodes would form two clusters that consider each other lost. A starting node therefore exits if the
+    peer is already in a view. If both are starting, the older version exits.
     """
     if in_view or (heartbeat.view is None and heartbeat.newest < OLDEST):
         return ""

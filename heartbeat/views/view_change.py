@@ -1,4 +1,4 @@
-"""From one view to the next: who came along, who left and who was lost."""
+"""Determine which members stayed, left cleanly or were lost between two views."""
 
 from collections.abc import Iterator
 
@@ -18,17 +18,17 @@ class Installed(msgspec.Struct, frozen=True):
     lost: tuple[str, ...]
     detected_at: Milliseconds
     still_heard: tuple[str, ...]
-    """Members of the view before that are not in this one, although this node hears them: they went on without it."""
+    """The former members that have excluded this node although it still receives their heartbeats."""
     deaf: tuple[Deaf, ...] = ()
 
 
 def succeed(
     me: Member, before: View | None, view: View, origins: tuple[int, ...], detector: Detector, now: Milliseconds
 ) -> Installed:
-    """What becomes of the members of the view before.
+    """Compare a new view with the previous one and return the departures.
 
-    `origins`: for each member of the new view, in order, the number of the view that it comes from. One that is here
-    and was elsewhere in between is lost too, and joins: it missed what happened in the view before.
+    `origins` has the previous view number of each new member. A member that was in another view in between missed
+    events in this one, so it is reported as lost and joins again.
     """
     origin = dict(zip(view.members, origins, strict=True))
     left: list[Member] = []
@@ -49,21 +49,22 @@ def succeed(
 
 
 def _deaf(me: Member, view: View, gone: list[Member], detector: Detector, now: Milliseconds) -> Iterator[Deaf]:
-    """Who does not hear whom, among the members and those that are gone and still speak.
+    """Yield the failed (receiver, sender) paths between the members and excluded nodes that are still alive.
 
-    One that has died is still heard for a moment by whoever's timer is the last to fire, but it is late.
+    Nodes with late heartbeats are skipped, because a dead node still counts as alive until its local timer fires.
     """
     hears = {each.sender: each.hears for each in detector.heard.values()} | {me: detector.hears}
     for other in gone:
         if other in hears and not detector.is_late(other.name, now):
             found = [(other.name, each.name) for each in view.members if each not in hears[other]]
             found += [(each.name, other.name) for each in view.members if other not in hears.get(each, (other,))]
-            # Whom the others hear all have been told; the coordinator's view may be here before its own word of that.
+            # If no heartbeat shows a failure, assume that it is the coordinator's. Its view can arrive before its
+            # heartbeat.
             yield from found or ([(view.coordinator, other.name)] if view.coordinator != me.name else [])
 
 
 def note_installed(installed: Installed) -> Note:
-    """The log line of an installation."""
+    """Return the log record for a newly installed view."""
     view = installed.view
     fields: dict[str, str | int | bool] = {
         "view": view.number,
