@@ -188,7 +188,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             case TimerFired(name):
                 return self._timer(name, now)
             case PeerLinkUp(peer, link) if self._life is Life.BEGINNING:
-                return [CloseLink(peer, link, "this node begins a new life")]
+                return [CloseLink(peer, link, "this node is rejoining the cluster")]
             case PeerLinkUp() | PeerLinkDown() | SegmentReceived():
                 return self._converse(event, now)
             case Booted():
@@ -200,7 +200,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             case Persisted(token):
                 return self._persisted(token, now)
             case PersistFailed(reason=reason):
-                return self._end(1, f"the node's state can't be written: {reason}")
+                return self._end(1, f"cannot write the node's state file: {reason}")
             case Reconfigured():
                 return self._reconfigured(event, now)
             case Paused(duration_ms):
@@ -263,14 +263,14 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         """Start a new incarnation after a long pause, because the peers may have continued without this node."""
         if self._life is not Life.LIVING:
             return []
-        reason = f"this node did not run for {duration_ms} ms"
+        reason = f"this node was paused for {duration_ms} ms"
         if self._promise.broken_by(duration_ms):
-            return self._reset(f"{reason}, and its watchdog stood still as well")
+            return self._reset(f"{reason}, and so was its watchdog")
         effects: list[Effect] = []
         if self.view is not None:
             effects += self._out_of_view(reason, now)
         effects.append(
-            Note("warning", "node.paused", f"{reason}; it begins a new life", {"duration_ms": int(duration_ms)})
+            Note("warning", "node.paused", f"{reason}; rejoining the cluster", {"duration_ms": int(duration_ms)})
         )
         self._membership.leave(now)  # discard the effects, because the old incarnation must not send
         self._standing.end_life()
@@ -365,9 +365,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         if sender.generation <= self._me.generation or sender in self._noted:
             return []
         self._noted.add(sender)
-        text = (
-            f"another node calls itself {self._name} too; give each node a name of its own (`uname -n`, ha.cf `node`)"
-        )
+        text = f"another node is also named {self._name}; give each node a unique host name and list it in ha.cf"
         return [Note("error", "node.same_name", text, {"generation": sender.generation})]
 
     def _heard(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
@@ -398,7 +396,9 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
             return []
         effects: list[Effect] = [*self._emptying.heard(word, now)]
         if word.remains == "empty" and not self._supervisor.fencing:
-            effects += self._detector.suspect(word.sender, "its messaging process died, and nothing runs there", now)
+            effects += self._detector.suspect(
+                word.sender, "its heartbeat daemon died, and all its resources have stopped", now
+            )
             effects += self._membership_effects(self._membership.hearing_changed(now), now)
         return effects
 
@@ -406,7 +406,7 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
         if name in self._standing.nodes or name in self._noted:
             return []
         self._noted.add(name)
-        text = f"{name} takes part without a vote; `crm node add {name}` gives it one"
+        text = f"{name} has joined without a vote; run 'crm node add {name}' to count it towards quorum"
         return [Note("notice", "peer.without_vote", text, {"peer": name})]
 
     def _detector_timer(self, name: str, now: Milliseconds) -> list[Effect]:

@@ -46,10 +46,10 @@ def become_realtime(priority: int | None) -> list[Note]:
     notes: list[Note] = []
     refused = _lock_memory()
     if refused:
-        text = f"Memory is not locked ({refused}): a beat may be late while this machine swaps"
+        text = f"Cannot lock memory ({refused}); heartbeats may be delayed when this machine swaps"
         notes.append(Note("warning", "realtime.memory", text))
     if refused := take_realtime_class(priority or PRIORITY_DEFAULT):
-        text = f"No real-time class ({refused}): a beat may be late while this machine is busy"
+        text = f"Cannot enable real-time scheduling ({refused}); heartbeats may be delayed under high load"
         notes.append(Note("warning", "realtime.class", text))
     return notes
 

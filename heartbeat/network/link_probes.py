@@ -113,7 +113,7 @@ class LinkProbes:
         else:
             del link.narrow[peer]
             if peer in sizes.peers:
-                text = f"On {link.name} whole packets get through between this node and {peer} again"
+                text = f"MTU problem on {link.name} resolved: full-size packets pass between this node and {peer} again"
                 self._note(Note("notice", "link.wide", text, fields))
         self._changed()
 
@@ -124,7 +124,8 @@ def _headers(address: str) -> int:
 
 def _narrow(link: UdpLink, path: NarrowPath, fields: dict[str, str | int | bool]) -> Note:
     text = (
-        f"On {link.name} packets of {path.lost} bytes do not get through between this node and {path.peer}, those of "
-        f"{path.passes} do: repair the way, or 'ip link set {link.device} mtu {path.passes}' on all nodes"
+        f"MTU problem on {link.name} between this node and {path.peer}: packets of {path.lost} bytes are "
+        f"dropped, but packets of {path.passes} bytes arrive. Fix the network, or run 'ip link set "
+        f"{link.device} mtu {path.passes}' on all nodes"
     )
     return Note("warning", "link.narrow", text, {**fields, "lost": path.lost, "passes": path.passes})

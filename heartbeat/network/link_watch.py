@@ -76,8 +76,8 @@ class LinkWatch:
         lacking = sorted({setting for link in self.links for setting in fit_buffers(link.socket, self.nodes)})
         if lacking and lacking != self._lacking:
             text = (
-                f"The heartbeats of {len(self.nodes)} nodes do not fit the buffers that this process may have, so some "
-                f"may be lost: 'sysctl -w {' '.join(lacking)}', then 'heartbeat reload'"
+                f"The socket buffers are too small for the heartbeats of {len(self.nodes)} nodes, so "
+                f"packets may be lost. Run 'sysctl -w {' '.join(lacking)}', then 'heartbeat reload'"
             )
             self._note(Note("warning", "link.buffers", text))
         self._lacking = lacking
@@ -173,7 +173,14 @@ class LinkWatch:
         for link in gone:
             self._stop_listening(link)
             link.close()
-            self._note(Note("notice", "link.closed", f"{link.name} is closed, as ha.cf says", {"link": link.name}))
+            self._note(
+                Note(
+                    "notice",
+                    "link.closed",
+                    f"Closed the link {link.name}, which was removed from ha.cf",
+                    {"link": link.name},
+                )
+            )
         if gone:
             self.links = [link for link in self.links if link not in gone]
             self._hears = {key: hears for key, hears in self._hears.items() if key[0] in {x.name for x in self.links}}
@@ -185,9 +192,11 @@ class LinkWatch:
         self._hears[link.name, peer] = hears
         fields: dict[str, str | int | bool] = {"link": link.name, "peer": peer}
         if hears:
-            self._note(Note("info", "link.up", f"{peer} is heard on {link.name}", fields))
+            self._note(Note("info", "link.up", f"Receiving heartbeats from {peer} on {link.name}", fields))
         else:
-            self._note(Note("warning", "link.silent", f"{peer} is not heard on {link.name} any more", fields))
+            self._note(
+                Note("warning", "link.silent", f"No longer receiving heartbeats from {peer} on {link.name}", fields)
+            )
 
     def _renew(self) -> None:
         """Reopen the sockets of interfaces that were recreated or have a new address."""
@@ -199,7 +208,7 @@ class LinkWatch:
             try:
                 link.renew()
                 renewed = True
-                self._note(Note("notice", "link.renewed", f"{link.name} is opened again", {"link": link.name}))
+                self._note(Note("notice", "link.renewed", f"Reopened the link {link.name}", {"link": link.name}))
             except LinkError as error:
                 if link.name not in self._failing:
                     self._failing.add(link.name)

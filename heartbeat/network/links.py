@@ -264,7 +264,9 @@ def _open_bcast(link: Bcast, plan: LinkPlan) -> UdpLink:
     index = _require_device(link.device)
     address = broadcast_address(link.device)
     if not address:
-        text = "the interface has no broadcast address; is it configured and up? With IPv6, links are mcast or ucast"
+        text = (
+            "the interface has no broadcast address. Check that it is configured and up. For IPv6, use mcast or ucast"
+        )
         raise LinkError(f"bcast {link.device}: {text}")
     with _naming(f"bcast {link.device}", link.port):
         sock = udp_socket(link.device)
@@ -369,9 +371,9 @@ def _naming(name: str, port: int) -> Iterator[None]:
         yield
     except OSError as error:
         way_out = {
-            errno.EACCES: f"; ports below 1024 need root: set udpport to one above ({port} is asked for)",
+            errno.EACCES: f"; port {port} requires root, so run as root or set udpport to 1024 or higher",
             errno.EADDRINUSE: f"; another program uses UDP port {port}",
-            errno.EADDRNOTAVAIL: "; the address is not one of this machine's",
+            errno.EADDRNOTAVAIL: "; the address is not configured on this machine",
         }.get(error.errno or 0, "")
         raise LinkError(f"{name}: cannot be opened: {error.strerror}{way_out}") from error
 
@@ -428,5 +430,5 @@ def _looked_up(name: str, families: Sequence[socket.AddressFamily]) -> Iterator[
         except (OSError, UnicodeError) as error:
             reasons.append(str(error.strerror if isinstance(error, OSError) else error))
     if len(reasons) == len(families):
-        wanted = "an IPv6 address" if families == [socket.AF_INET6] else "an IPv4 address or one of IPv6"
+        wanted = "an IPv6 address" if families == [socket.AF_INET6] else "an IPv4 or IPv6 address"
         raise LinkError(f"the host name {name} does not resolve to {wanted} ({reasons[0]})")

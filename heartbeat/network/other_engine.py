@@ -27,7 +27,10 @@ class OtherEnginePort:
             sock.bind(("", port))
         except OSError as error:
             sock.close()
-            text = f"A node with engine heartbeat would not be noticed: UDP port {port}: {error.strerror}"
+            text = (
+                f"Cannot listen on UDP port {port}: {error.strerror}. Nodes that wrongly use 'engine "
+                "heartbeat' will not be detected"
+            )
             return [Note("warning", "engine.unwatched", text)]
         self._socket = sock
         asyncio.get_running_loop().add_reader(sock, self._receive, sock)

@@ -65,9 +65,9 @@ class Pings:
             if _way(address) not in self._echoes:
                 self._echoes[_way(address)] = EchoSocket(family_of(address))
         except LinkError as error:
-            self._note(Note("warning", "ping.unknown", f"ping {name} is not asked: {error}"))
+            self._note(Note("warning", "ping.unknown", f"Cannot ping {name}: {error}"))
         except OSError as error:
-            self._note(Note("warning", "ping.unavailable", f"ping {name} is not asked: {error}"))
+            self._note(Note("warning", "ping.unavailable", f"Cannot ping {name}: {error}"))
         else:
             self._names[address] = name
 
@@ -112,12 +112,12 @@ class Pings:
 
     def _tells(self, address: str) -> bool:
         """Return whether an address is outside the cluster, and warn once if it is not."""
-        reason = "a node of this cluster has it" if self._is_peer(address) else ""
+        reason = "it belongs to a cluster node" if self._is_peer(address) else ""
         if not reason and _is_own(address):
-            reason = "this node has it itself"
+            reason = "it belongs to this node"
         if reason and address not in self._told_useless:
             self._told_useless.add(address)
-            text = f"{self._names[address]} can't tell whether this node is cut off: {reason}"
+            text = f"The ping address {self._names[address]} cannot be used to detect network isolation: {reason}"
             self._note(Note("warning", "ping.useless", text, {"address": address}))
         return not reason
 
@@ -136,7 +136,7 @@ class Pings:
             return
         self._told[address] = answers
         name = self._names[address]
-        text = f"{name} answers" if answers else f"{name} does not answer any more"
+        text = f"The ping address {name} is reachable" if answers else f"The ping address {name} is no longer reachable"
         self._note(
             Note("info" if answers else "warning", "ping.changed", text, {"address": address, "answers": answers})
         )

@@ -32,9 +32,9 @@ class Refusals:
         if self._told_at is not None and now - self._told_at < TELL_EVERY_MS:
             return None
         count, self._untold, self._told_at = self._untold, 0, now
-        others = f" ({count - 1} more were refused since the last such message)" if count > 1 else ""
+        others = f" ({count - 1} more rejected since the last such message)" if count > 1 else ""
         fields: dict[str, str | int | bool] = {"source": source, "reason": reason, "total": self.total}
-        return Note("warning", "network.refused", f"A packet from {source} is refused: {reason}{others}", fields)
+        return Note("warning", "network.refused", f"Rejected a packet from {source}: {reason}{others}", fields)
 
     def just_now(self, now: Milliseconds) -> tuple[RefusedSender, ...]:
         """Return the senders whose packets were rejected recently, with the reasons."""

@@ -92,7 +92,10 @@ class QuorumState:
         effects: list[Effect] = []
         if self._core.is_left_behind and not self.result.quorate and len(self.nodes) == 2:
             others = ", ".join(still_heard or self._core.absent_voters())
-            text = f"{others} does not hear this node and went on without it: no quorum here until both are in one view"
+            text = (
+                f"No quorum: {others} receives no heartbeats from this node and has continued without it. "
+                "Check the network and firewall"
+            )
             effects.append(Note("warning", "quorum.left_behind", text, {"peer": others}))
         elif self.result.why:
             effects.append(_told(self.result))
@@ -108,16 +111,21 @@ class QuorumState:
         """Return the warnings about the voting configuration, which are logged at startup and on reload."""
         effects: list[Effect] = []
         if unlisted := [name for name in configured if name not in self.nodes]:
-            text = f"ha.cf names {', '.join(unlisted)}, without a vote so far; `crm node add NAME` gives one"
+            text = f"Nodes in ha.cf that have no vote yet: {', '.join(unlisted)}. Run 'crm node add NAME' for each"
             effects.append(Note("warning", "quorum.unlisted", text))
         votes = len(self.nodes)
         if votes % 2 == 0 and not (votes == 2 and self._ties.arbiter):
-            fate = "both halves go on" if votes == 2 else "neither half goes on"
-            text = f"With {votes} votes, {fate} after an even split: without fencing its loser can't be known"
+            fate = (
+                ("both nodes can keep quorum, which causes split brain unless fencing is configured")
+                if votes == 2
+                else "neither half has quorum"
+            )
+            text = f"The cluster has {votes} votes. If a network partition splits it evenly, {fate}"
             effects.append(Note("notice", "quorum.even", text, {"expected": votes}))
         if self._ties.arbiter and votes != 2:
             text = (
-                f"The arbiter {self._ties.arbiter} is not asked: it decides between two nodes, and {votes} have a vote"
+                f"The arbiter {self._ties.arbiter} is not used: it requires exactly two voting nodes, "
+                f"but the cluster has {votes}"
             )
             effects.append(Note("warning", "arbiter.needless", text))
         return effects
@@ -147,7 +155,7 @@ class QuorumState:
         if not one_sided:
             return []
         name, other = self._ties.arbiter, heartbeat.sender.name
-        text = f"{other} does not ask the arbiter {name}, so it decides nothing: give both nodes the same ha.cf"
+        text = f"The arbiter {name} has no effect because {other} does not use it. Use the same ha.cf on both nodes"
         return [Note("warning", "arbiter.one_sided", text, {"peer": other})]
 
     def _follows(self) -> bool:
@@ -181,7 +189,7 @@ class QuorumState:
         if not nodes or nodes == self.nodes:
             return []
         self._core.count_by(nodes)
-        note = Note("notice", "quorum.nodes", "The nodes with a vote changed", {"nodes": ",".join(nodes)})
+        note = Note("notice", "quorum.nodes", "The list of voting nodes changed", {"nodes": ",".join(nodes)})
         return [note, *self.look(now)]
 
     def asks_addresses(self, pings: bool) -> None:
@@ -258,8 +266,11 @@ class QuorumState:
         self._arbiter_told = answers
         name = self._ties.arbiter
         if answers:
-            return [Note("notice", "arbiter.answers", f"The arbiter {name} answers again", {"arbiter": name})]
-        text = f"The arbiter {name} does not answer: without it both nodes go on when they do not hear each other"
+            return [Note("notice", "arbiter.answers", f"The arbiter {name} is responding again", {"arbiter": name})]
+        text = (
+            f"The arbiter {name} is not responding. Without it, both nodes can keep quorum if they lose "
+            "contact with each other"
+        )
         return [Note("warning", "arbiter.silent", text, {"arbiter": name})]
 
     def is_arbiter_silent(self, now: Milliseconds) -> bool:
@@ -272,7 +283,9 @@ class QuorumState:
             return ()
         words = "answers"
         if self._vote.is_silent(now):
-            words = "no answer" + ("; both nodes do without it" if self._vote.is_dispensed_with else "")
+            words = "no answer" + (
+                "; both nodes are operating without the arbiter" if self._vote.is_dispensed_with else ""
+            )
         elif self._vote.state() == "given":
             words = "answers, and has given its vote to this node"
         return ((f"arbiter {self._ties.arbiter}", words),)
@@ -308,7 +321,7 @@ class QuorumState:
         quorate_before, self.result = self.result.quorate, result
         if self._view is None:
             return []
-        text = f"The view is {'quorate' if result.quorate else 'not quorate'} now"
+        text = f"This partition is {'quorate' if result.quorate else 'not quorate'} now"
         note = Note(
             "notice",
             "quorum.changed",

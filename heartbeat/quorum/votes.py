@@ -13,7 +13,7 @@ from heartbeat.messages import NO_QUORUM, Quorum, QuorumBasis, View
 from heartbeat.tiebreak.evidence import NOTHING, Evidence
 from ipc.units import Milliseconds
 
-_WAY_OUT = "if {0} is off for good: stonith_admin --confirm={0}"
+_WAY_OUT = "if you have verified that {0} is powered off, run 'stonith_admin --confirm={0}'"
 
 
 class QuorumCore:
@@ -119,19 +119,23 @@ class QuorumCore:
         if known.vote == "refused":
             self._goes_on = False
             self._partners.discard(other)  # the peer continued and may have changed the configuration
-            return f"{other} serves: it has the vote of the arbiter {known.arbiter}, which hears it"
+            return f"{other} is still active and holds the vote of the arbiter {known.arbiter}"
         if other in known.down:
             return ""
         if self._left_behind:
-            return f"{other} does not hear this node and went on without it; {way_out}"
+            return f"{other} received no heartbeats from this node and continued without it; {way_out}"
         if self._goes_on:
             return ""
         if known.vote == "open":
             return (
-                f"{other} is not heard, and the arbiter {known.arbiter} has not given its vote to this node; {way_out}"
+                f"{other} is unreachable, and the arbiter {known.arbiter} has not given its vote to this "
+                f"node; {way_out}"
             )
         if known.vote == "kept" and not known.fencing:
-            return f"{other} served last, by the vote of the arbiter {known.arbiter}, and is not heard; {way_out}"
+            return (
+                f"{other} is unreachable, but holds the vote of the arbiter {known.arbiter} and may still "
+                f"run resources; {way_out}"
+            )
         if other in self._partners:
             if known.vote == "given" or known.survivor_reaches:
                 return ""
@@ -140,11 +144,11 @@ class QuorumCore:
             if self._waits_for_all:
                 return _waits_for([other])
             if self._contested and not self._complete:
-                return f"{other} has probably had this node reset, and serves; {way_out}"
+                return f"{other} has probably fenced this node and is running the resources; {way_out}"
             if not known.starter_reaches:
-                return f"neither {other} nor an address of ping is reached: this node may be cut off; {way_out}"
+                return f"neither {other} nor any ping address is reachable, so this node may be isolated; {way_out}"
         if now < self.alone_at(max(silent_since, known.reached_since)):
-            return f"{other} is not heard; this node goes on alone when that has lasted for initdead"
+            return f"{other} is unreachable; this node will continue alone when the initdead timeout expires"
         return ""
 
     def alone_at(self, silent_since: Milliseconds) -> Milliseconds:
@@ -179,5 +183,8 @@ class QuorumCore:
 
 def _waits_for(absent: list[str]) -> str:
     names = ", ".join(absent)
-    way_out = " and ".join(f"stonith_admin --confirm={name}" for name in absent)
-    return f"{names} was not seen since this node started (wait_for_all); if it is off for good: {way_out}"
+    way_out = " and ".join(f"'stonith_admin --confirm={name}'" for name in absent)
+    return (
+        f"waiting for {names}, not seen since this node started (wait_for_all); if you have verified that "
+        f"every missing node is powered off, run {way_out}"
+    )

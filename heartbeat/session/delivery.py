@@ -104,7 +104,7 @@ class Session:
     def _link_up(self, member: Member, link: int, effects: list[SessionEffect]) -> None:
         peer = self._peers.get(member.name)
         if peer is not None and peer.member.generation > member.generation:
-            effects.append(CloseLink(member, link, "an earlier life of this node"))
+            effects.append(CloseLink(member, link, "the connection is from before the peer's restart"))
             return
         if peer is None or peer.member != member:
             peer = self._replace(member, effects)
@@ -116,7 +116,7 @@ class Session:
         """Create fresh streams for a peer's new incarnation, which must not receive messages meant for the old one."""
         old = self._peers.get(member.name)
         if old is not None:
-            effects += [CloseLink(old.member, link, "a later life of this node is here") for link in old.links]
+            effects += [CloseLink(old.member, link, "the peer has restarted") for link in old.links]
         peer = _Peer(member, self._message_max)
         self._peers[member.name] = peer
         return peer
@@ -169,7 +169,7 @@ class Session:
     def _acknowledged(self, peer: _Peer, link: int, received: int, effects: list[SessionEffect]) -> bool:
         if peer.outbound.acknowledge(received):
             return True
-        self._refuse(peer, link, f"it acknowledges chunk {received}, which was never sent", effects)
+        self._refuse(peer, link, f"the peer acknowledged chunk {received}, which was never sent", effects)
         return False
 
     def _chunk(self, peer: _Peer, link: int, chunk: Chunk, now: Milliseconds, effects: list[SessionEffect]) -> None:
@@ -177,7 +177,7 @@ class Session:
         if message is not None:
             self._deliver_or_hold(peer, *message, effects)
         elif peer.inbound.partial_bytes > self._message_max:
-            self._refuse(peer, link, f"it sends a message of more than {self._message_max} bytes", effects)
+            self._refuse(peer, link, f"the peer sent a message of more than {self._message_max} bytes", effects)
             return
         self._plan_ack(peer, link, now, effects)
 
@@ -194,14 +194,14 @@ class Session:
             effects.append(Delivered(peer.member, view, payload))
         elif view > self._newest_view:
             if not peer.inbound.hold(view, payload):
-                reason = f"more than {self._message_max} bytes wait for a view that is not installed here"
+                reason = f"it sent more than {self._message_max} bytes for a membership that this node has not joined"
                 effects.append(StreamBroken(peer.member, reason))
         else:
             effects.append(
                 Note(
                     "info",
                     "session.dropped",
-                    f"A message of {peer.member.name} was sent in a view that is over",
+                    f"Dropped a message that {peer.member.name} sent before the membership changed",
                     {"peer": peer.member.name, "sent_in": view, "view": current},
                 )
             )
@@ -217,7 +217,7 @@ class Session:
             Note(
                 "error",
                 "session.protocol",
-                f"The stream of {peer.member.name} is closed: {reason}",
+                f"Closed the connection to {peer.member.name}: {reason}",
                 {"peer": peer.member.name, "link": link},
             )
         )
@@ -230,7 +230,7 @@ class Session:
                 Note(
                     "info",
                     "session.not_sent",
-                    "A message for a view that is over was not sent",
+                    "Dropped an outgoing message because the membership has changed",
                     {"sent_in": view, "view": self._view.number if self._view is not None else 0},
                 )
             )
@@ -245,7 +245,9 @@ class Session:
             if peer is None or peer.member != member:
                 peer = self._replace(member, effects)
             if not peer.outbound.queue(view, payload):
-                effects.append(StreamBroken(member, "it does not take what is sent to it; the queue is full"))
+                effects.append(
+                    StreamBroken(member, "the send queue is full because the peer is not reading its messages")
+                )
 
     def _send_turn(self, peers: Iterable[_Peer], now: Milliseconds, effects: list[SessionEffect]) -> None:
         """Send up to TURN_BYTES_MAX to the peers in round-robin order, and set a timer if more is ready."""
@@ -309,7 +311,7 @@ class Session:
         assert me.name == self._me.name
         assert me.generation > self._me.generation
         for peer in self._peers.values():
-            effects += [CloseLink(peer.member, link, "this node begins a new life") for link in peer.links]
+            effects += [CloseLink(peer.member, link, "this node is rejoining the cluster") for link in peer.links]
         self._me = me
         self._peers = {}
         self._view = None

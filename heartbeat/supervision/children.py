@@ -123,7 +123,7 @@ class Children:
         while any(is_locked(lock) for lock in locks):
             if not told:
                 told = True
-                text = f"{process} of an earlier heartbeat is still running; waiting until it has settled and ended"
+                text = f"The {process} process of a previous heartbeat daemon is still running; waiting for it to exit"
                 self._note(Note("warning", "process.waiting", text, {"process": process}))
             await asyncio.sleep(LOCK_POLL_S)
         if process == "lrmd":
@@ -200,7 +200,7 @@ def _raise_mistakes(task: asyncio.Task[None]) -> None:
 
 def _status(popen: subprocess.Popen[bytes] | None) -> str:
     if popen is None:
-        return "the child of an earlier heartbeat is gone"
+        return "exit status unknown (started by a previous heartbeat daemon)"
     code = popen.wait()
     return f"exit code {code}" if code >= 0 else f"signal {signal.Signals(-code).name.removeprefix('SIG')}"
 

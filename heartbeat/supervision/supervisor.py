@@ -57,7 +57,7 @@ MOVING_MS_MAX = 20 * 60_000
 EMPTYING_MS_MAX = 20 * 60_000
 """The timeout for lrmd to stop the remaining resources."""
 
-_EMPTYING_BOUND = f"; after {EMPTYING_MS_MAX // 60_000} min it leaves as a lost node"
+_EMPTYING_BOUND = f"; after {EMPTYING_MS_MAX // 60_000} min the node exits and is treated as lost"
 SURRENDER_MS_MAX = 60_000
 """Without fencing, how long lrmd may take to stop all resources before crmd is reported as gone."""
 
@@ -74,7 +74,7 @@ class NodePhase(Enum):
 
     RUNNING = "running"
     MOVING = "moving resources away"
-    EMPTYING = "stopping what is left"
+    EMPTYING = "stopping the remaining resources"
     OVER = "leaving"
 
 
@@ -213,7 +213,7 @@ class Supervisor:
             case CompanyChanged(accompanied):
                 self._accompanied = accompanied
                 if self._controller == "gone" and self._was_ready:
-                    self._surrender("crmd is gone while other nodes may take over", now, effects)
+                    self._surrender("crmd is not running, and other nodes may take over the resources", now, effects)
             case TimerFired(timer):
                 self._timer(timer, now, effects)
         self._notice_readiness()
@@ -247,7 +247,7 @@ class Supervisor:
         effects.append(_note("info", "process.attached", f"{child.name} is attached", child))
         if child is self._crmd:
             if self._surrender_reason:
-                text = "crmd came back while everything is being stopped; it is started again afterwards"
+                text = "crmd reconnected while all resources are being stopped; it will be restarted afterwards"
                 effects.append(_note("notice", "process.too_late", text, child))
                 effects.append(KillProcess(child.name, pid))
                 return
@@ -296,7 +296,7 @@ class Supervisor:
             effects.append(CancelTimer(_SILENCE_TIMER))
             self._controller_down(now, effects)
         elif self._phase is NodePhase.EMPTYING and len(child.deaths) >= DEATHS_MAX:
-            self._leave_without_goodbye(f"lrmd died {len(child.deaths)} times while it stopped resources", effects)
+            self._leave_without_goodbye(f"lrmd died {len(child.deaths)} times while stopping resources", effects)
         if child is self._lrmd or self._phase in (NodePhase.RUNNING, NodePhase.MOVING):
             self._respawn(child, now, effects)
 
@@ -317,7 +317,7 @@ class Supervisor:
             return
         delay = min(BACKOFF_FIRST_MS << min(excess, 10), BACKOFF_MAX_MS)
         child.state = ChildState.WAITING
-        text = f"{child.name} died {len(child.deaths)} times within a minute; it is started again in {delay} ms"
+        text = f"{child.name} died {len(child.deaths)} times within a minute; restarting it in {delay} ms"
         effects.append(_note("error", "process.backoff", text, child))
         effects.append(SetTimer(child.timer, Milliseconds(now + delay)))
 
@@ -325,7 +325,7 @@ class Supervisor:
         if child.state is ChildState.WAITING and not (child is self._crmd and self._surrender_reason):
             self._start(child, effects)
         elif child.state is ChildState.RUNNING:
-            text = f"{child.name} runs but is not attached; it is killed and started again"
+            text = f"{child.name} is running but has not connected to heartbeat; killing and restarting it"
             effects.append(_note("error", "process.unattached", text, child))
             effects.append(KillProcess(child.name, child.pid))
             effects.append(self._limit(child.timer, child, ATTACH_MS, now))
@@ -348,7 +348,7 @@ class Supervisor:
         self._controller = "gone"
         if self._phase is NodePhase.MOVING:
             self._empty(now, effects)
-        self._surrender("crmd is gone and nothing fences this node", now, effects)
+        self._surrender("crmd has failed and fencing is disabled", now, effects)
 
     def _surrender(self, reason: str, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         """Without fencing, stop all resources before reporting the controller as gone, because peers then start them.
@@ -364,7 +364,7 @@ class Supervisor:
             return
         self._controller = "emptying"
         self._surrender_reason = reason
-        effects.append(_note("error", "node.surrender", f"Everything here is stopped: {reason}", self._crmd))
+        effects.append(_note("error", "node.surrender", f"Stopping all resources on this node: {reason}", self._crmd))
         effects.append(SetTimer(_SURRENDER_TIMER, Milliseconds(now + SURRENDER_MS_MAX)))
         if self._lrmd.state is ChildState.ATTACHED:
             effects.append(TellExecutor(StopEverything(reason)))
@@ -384,7 +384,7 @@ class Supervisor:
         if self._phase is not NodePhase.RUNNING:
             return
         self._stop_reason = reason
-        effects.append(Note("notice", "node.stopping", f"This node stops: {reason}"))
+        effects.append(Note("notice", "node.stopping", f"Stopping this node: {reason}"))
         if self._controller in ("gone", "emptying"):
             self._surrender_reason = ""  # the drain in progress becomes part of the shutdown
             effects.append(CancelTimer(_SURRENDER_TIMER))
@@ -403,7 +403,7 @@ class Supervisor:
 
     def _controller_ready(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         if self._phase is NodePhase.RUNNING:
-            self._stop_reason = "the controller asks for it"
+            self._stop_reason = "requested by the controller"
         if self._phase in (NodePhase.RUNNING, NodePhase.MOVING):
             self._empty(now, effects)
 
@@ -424,7 +424,7 @@ class Supervisor:
     def _leave_without_goodbye(self, reason: str, effects: list[SupervisorEffect]) -> None:
         """Exit without a leave announcement, so that peers treat this node as lost. Resources may still be active."""
         self._phase = NodePhase.OVER
-        text = f"This node leaves without a goodbye, so that the others treat it as lost: {reason}"
+        text = f"Cannot leave the cluster cleanly, so the other nodes will treat this node as lost: {reason}"
         effects.append(Note("critical", "node.failed_stop", text))
         effects.append(EndHeartbeat(1, reason))
 
@@ -458,15 +458,17 @@ class Supervisor:
         elif name == self._crmd.timer:
             self._child_timer(self._crmd, now, effects)
         elif name == _BOUND_TIMER and self._controller == "restarting":
-            text = f"crmd did not come back within {self._crmd_restart_bound_ms} ms; the others count it as gone"
+            text = (
+                f"crmd did not restart within {self._crmd_restart_bound_ms} ms; the other nodes will treat it as failed"
+            )
             effects.append(_note("error", "process.gone", text, self._crmd))
             self._controller_gone(now, effects)
         elif name == _SURRENDER_TIMER and self._surrender_reason:
-            text = f"Not everything was stopped within {SURRENDER_MS_MAX} ms; the others may start it all the same"
+            text = f"Some resources did not stop within {SURRENDER_MS_MAX} ms; the other nodes may start them anyway"
             effects.append(Note("critical", "node.surrender_failed", text))
             self._surrendered(effects)
         elif name == _SILENCE_TIMER and self._crmd.alive:
-            text = f"crmd has not turned for {HANG_MS} ms: it is killed and started again"
+            text = f"crmd has not responded for {HANG_MS} ms; killing and restarting it"
             effects.append(_note("error", "process.hangs", text, self._crmd))
             effects.append(KillProcess(self._crmd.name, self._crmd.pid))
         elif name == _PHASE_TIMER and self._phase is NodePhase.MOVING and self._crmd.state is ChildState.ATTACHED:
@@ -474,17 +476,17 @@ class Supervisor:
             # is killed.
             effects.append(SetTimer(_PHASE_TIMER, Milliseconds(now + MOVING_MS_MAX)))
         elif name == _PHASE_TIMER and self._phase is NodePhase.MOVING:
-            text = "crmd did not move the resources away in time; lrmd stops them"
+            text = "crmd did not move the resources away in time; stopping them locally"
             effects.append(Note("error", "node.moving_timeout", text))
             self._empty(now, effects)
         elif name == _PHASE_TIMER and self._phase is NodePhase.EMPTYING:
             self._leave_without_goodbye("lrmd did not stop all resources in time", effects)
         elif name == _LAST_CALL_TIMER and self._phase is NodePhase.MOVING:
-            text = "The machine goes down before the resources have moved away; lrmd stops them"
+            text = "The machine is shutting down before its resources have moved away; stopping them locally"
             effects.append(Note("error", "node.moving_timeout", text))
             self._empty(now, effects)
         elif name == _MACHINE_TIMER and self._phase is not NodePhase.OVER:
-            self._leave_without_goodbye("the machine goes down, and not all resources are stopped", effects)
+            self._leave_without_goodbye("the machine is shutting down, and some resources have not stopped", effects)
 
 
 def _describe(child: _Child) -> str:

@@ -53,7 +53,10 @@ def read_kept(path: Path) -> ArbiterState:
     except FileNotFoundError:
         return ArbiterState(int(time.time()))
     except msgspec.MsgspecError as error:
-        text = f"{path}: {error}; expected what an arbiter wrote. Remove the file while both nodes hear each other"
+        text = (
+            f"{path}: the state file is corrupt ({error}). Remove the file, but only while both nodes are "
+            "online and can reach each other"
+        )
         raise ValueError(text) from error
 
 
@@ -104,7 +107,7 @@ class Served:
             opened = self._opener.open(data, "arbiter")
             ask = _decode(opened.payload)
             if ask.sender != opened.sender:
-                raise DatagramRefused(f"{opened.sender.name} speaks for {ask.sender.name}")
+                raise DatagramRefused(f"a packet signed by {opened.sender.name} claims to be from {ask.sender.name}")
         except (DatagramRefused, msgspec.MsgspecError) as error:
             note = self._refusals.count(source, str(error), boot_clock())
             if note is not None:
@@ -121,7 +124,11 @@ class Served:
         for pair, vote in self._kept.votes.items():
             if vote.holder == before.votes.get(pair, CastingVote()).holder:
                 continue
-            text = f"{vote.holder} has the vote of {pair}" if vote.holder else f"Both of {pair} are together again"
+            text = (
+                f"Granted the vote to {vote.holder} (cluster nodes: {pair})"
+                if vote.holder
+                else (f"The vote is free because the nodes have reconnected (cluster nodes: {pair})")
+            )
             self.note(Note("notice", "arbiter.vote", text, {"holder": vote.holder}))
 
 
@@ -140,7 +147,7 @@ def main(arguments: list[str]) -> int:
     try:
         lock = take_lock(directories.run / "arbiter.lock")
         if lock is None:
-            raise ValueError(f"an arbiter runs already with the run directory {directories.run}")
+            raise ValueError(f"another arbiter is already using the run directory {directories.run}")
         served = Served(name, directories.state / _FILE, read.keys, sys.stderr)
         sock = _listen(address, port)
     except (OSError, ValueError) as error:
@@ -197,13 +204,13 @@ def _serve(served: Served, sock: socket.socket, keys_path: Path) -> None:
         try:
             answer = served.answer(data, with_port(sender, source[1]))
         except OSError as error:
-            served.note(Note("critical", "arbiter.disk", f"The vote can't be written: {error}"))
+            served.note(Note("critical", "arbiter.disk", f"Exiting because the vote cannot be saved: {error}"))
             return
         if answer is not None:
             try:
                 sock.sendmsg([answer], _from_where_asked(came), 0, source)
             except OSError as error:
-                served.note(Note("warning", "arbiter.unsent", f"{sender} can't be answered: {error.strerror}"))
+                served.note(Note("warning", "arbiter.unsent", f"Cannot reply to {sender}: {error.strerror}"))
 
 
 if __name__ == "__main__":

@@ -46,7 +46,7 @@ class ArbiterLink:
             self._socket = socket.socket(family_of(self._address), socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
             self._socket.bind(socket_address(bind, 0) if bind and is_ipv6(bind) == is_ipv6(self._address) else ("", 0))
         except (LinkError, OSError) as error:
-            note(Note("error", "arbiter.unreachable", f"The arbiter {place.name} is not asked: {error}"))
+            note(Note("error", "arbiter.unreachable", f"Cannot use the arbiter {place.name}: {error}"))
             self.close()
 
     def begin(self, give: Callable[[ArbiterAnswer], None]) -> None:

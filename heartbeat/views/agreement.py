@@ -195,8 +195,8 @@ class Agreement:
         return [*reserve, self._round_at(now)]
 
     def _count_own_vote(self, ballot: Ballot, now: Milliseconds) -> list[AgreementEffect]:
-        assert self._promises.covers(ballot.view.number), "a vote counts only when a crash can't take it back"
-        assert ballot.view.number > self._voted, "no number gets two votes of one node"
+        assert self._promises.covers(ballot.view.number), "a vote counts only once it is on disk"
+        assert ballot.view.number > self._voted, "a node votes at most once for each view number"
         ballot.cast = True
         self._voted = ballot.view.number
         self._open[view_id(ballot.view)] = (ballot.view, now)

@@ -125,7 +125,7 @@ class Detector:
         if peer.alive:
             self._lost[old.name] = (old, now)
             if not peer.heartbeat.is_goodbye:
-                text = f"{old.name} began a new life before its silence was noticed; the old one is lost"
+                text = f"{old.name} restarted or resumed before deadtime expired; treating it as lost until it rejoins"
                 effects.append(Note("warning", "peer.restarted", text, {"peer": old.name, "old": old.generation}))
         return [*effects, *self._appear(heartbeat, now)]
 
@@ -140,14 +140,17 @@ class Detector:
         if not peer.alive:
             peer.alive = True
             self._live(heartbeat)
-            return True, [self._timer(heartbeat.sender.name, now), _note_heard(heartbeat, "Hears again from")]
+            return True, [
+                self._timer(heartbeat.sender.name, now),
+                _note_heard(heartbeat, "Receiving heartbeats again from"),
+            ]
         self._hold(heartbeat)
         if silent_ms > self._warntime_ms:
             effects.append(
                 Note(
                     "warning",
                     "peer.late",
-                    f"Late heartbeat of {heartbeat.sender.name}: {silent_ms} ms after the one before",
+                    f"Late heartbeat from {heartbeat.sender.name}: {silent_ms} ms since the previous one",
                     {"peer": heartbeat.sender.name, "silent_ms": silent_ms},
                 )
             )
@@ -168,8 +171,12 @@ class Detector:
         self._die(peer, now)
         silent_ms = now - peer.heard_at
         if peer.heartbeat.is_goodbye:
-            return True, [Note("info", "peer.gone", f"{name} is gone, as it said", {"peer": name})]
-        text = f"{name} is lost: nothing was heard from it for {silent_ms} ms"
+            return True, [
+                Note(
+                    "info", "peer.gone", f"{name} has stopped sending heartbeats after leaving cleanly", {"peer": name}
+                )
+            ]
+        text = f"{name} is lost: no heartbeat received for {silent_ms} ms"
         return True, [
             Note("warning", "peer.lost", text, {"peer": name, "last_heard_at": peer.heard_at, "silent_ms": silent_ms})
         ]

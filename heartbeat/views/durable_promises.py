@@ -68,8 +68,8 @@ class DurablePromises:
         self._synced = state
 
     def _save(self, state: DurableState) -> Persist:
-        assert state.generation >= self._asked.generation, "a generation never comes back"
-        assert state.voted >= self._asked.voted, "a vote is never taken back"
+        assert state.generation >= self._asked.generation, "the generation never decreases"
+        assert state.voted >= self._asked.voted, "the reserved view number never decreases"
         self._token += 1
         self._asked = state
         self._waiting[self._token] = state

@@ -44,7 +44,7 @@ class Emptying:
             timer = SetTimer(TIMER_PREFIX + name, Milliseconds(now + word.holds_ms))
             if known == word.sender:
                 return [timer]
-            text = f"The messaging process of {name} died; what runs there is being stopped"
+            text = f"The heartbeat daemon on {name} died; the node is stopping its resources"
             return [timer, Note("warning", "peer.emptying", text, {"peer": name})]
         self._over[name] = word.sender
         self._failed.pop(name, None)
@@ -53,9 +53,9 @@ class Emptying:
         if self._lives.pop(name, None) is None:
             return []
         if word.remains == "empty":
-            note = Note("notice", "peer.empty", f"Nothing runs on {name} any more", {"peer": name})
+            note = Note("notice", "peer.empty", f"All resources on {name} have stopped", {"peer": name})
         else:
-            text = f"{name} could not stop everything that ran there; without fencing the others start it all the same"
+            text = f"{name} could not stop all its resources; without fencing, they will be started elsewhere anyway"
             note = Note("critical", "peer.not_emptied", text, {"peer": name})
         return [CancelTimer(TIMER_PREFIX + name), note]
 
@@ -63,7 +63,7 @@ class Emptying:
         """Stop waiting for a node whose last announcement has expired."""
         if self._lives.pop(name, None) is None:
             return []
-        text = f"{name} fell silent before it said that nothing runs there any more; it is waited for no longer"
+        text = f"Lost contact with {name} before it confirmed that its resources had stopped; no longer waiting"
         return [Note("warning", "peer.emptying_silent", text, {"peer": name})]
 
     def installed(self, view: View) -> list[EmptyingEffect]:

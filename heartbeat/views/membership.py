@@ -195,7 +195,7 @@ class Membership:
         if name == INITDEAD_TIMER:
             self._initdead_passed = True
         if name == BOUND_TIMER and self._bound_at is not None and now >= self._bound_at and not self._is_intact(now):
-            reason = f"no view was agreed on within {self._timing.deadtime_ms} ms after a member was lost"
+            reason = f"no new membership was agreed within {self._timing.deadtime_ms} ms after a member was lost"
             return [*self._drop(reason, now), *self._evaluate(now)]
         return self._evaluate(now)
 
@@ -516,7 +516,7 @@ class Membership:
         for name in again:
             heartbeat = self._detector.heard.get(name)
             if heartbeat is not None and name not in safe:
-                effects += self._detector.suspect(heartbeat.sender, "it does not answer when asked to vote", now)
+                effects += self._detector.suspect(heartbeat.sender, "it does not respond to membership proposals", now)
         return effects
 
     def _drop(self, reason: str, now: Milliseconds) -> list[MembershipEffect]:
@@ -526,16 +526,16 @@ class Membership:
         return [
             *self._perform(self._agreement.forget_ballot(), now),
             Dropped(reason),
-            Note("warning", "view.lost", f"This node is in no view: {reason}", {"reason": reason}),
+            Note("warning", "view.lost", f"This node has lost its cluster membership: {reason}", {"reason": reason}),
         ]
 
 
 def _note_failed(failed: RoundFailed) -> Note:
     if failed.reason is not None:
-        why = f"{failed.by} does not vote for it ({failed.reason})"
+        why = f"{failed.by} rejected it (reason code: {failed.reason})"
     elif failed.missing:
-        why = f"no answer of {', '.join(failed.missing)}"
+        why = f"no reply from {', '.join(failed.missing)}"
     else:
         why = "this node's own vote is not on disk yet"
-    text = f"The proposed view {failed.view.number} of {', '.join(failed.view.names)} came to nothing: {why}"
+    text = f"The proposed membership {failed.view.number} ({', '.join(failed.view.names)}) was not agreed: {why}"
     return Note("info", "view.round_failed", text, {"view": failed.view.number})

@@ -32,7 +32,7 @@ class Strangers:
         name = heartbeat.sender.name
         if name not in self._told:
             self._told.add(name)
-            text = f"{_difference(heartbeat)}, so it takes no part here: install the version that this node has"
+            text = f"{_difference(heartbeat)}, so it cannot join. Install this node's software version there"
             yield Note("error", "peer.version", text, {"peer": name})
 
 
@@ -50,6 +50,6 @@ def why_to_leave(heartbeat: Heartbeat, *, in_view: bool) -> str:
 def _difference(heartbeat: Heartbeat) -> str:
     age = "older" if heartbeat.newest < OLDEST else "newer"
     return (
-        f"{heartbeat.sender.name} runs a version that is too much {age} than this node's (its protocol is "
-        f"{heartbeat.oldest} to {heartbeat.newest}, here {OLDEST} to {NEWEST})"
+        f"{heartbeat.sender.name} runs an incompatible {age} version (protocol {heartbeat.oldest} to "
+        f"{heartbeat.newest}; this node supports {OLDEST} to {NEWEST})"
     )
