@@ -1,4 +1,4 @@
-"""Users of this machine and the groups that they belong to, for access lists that name groups."""
+"""Look up a user's groups, for ACLs that refer to groups."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ import pwd
 
 
 def groups_of(user: str) -> tuple[str, ...]:
-    """Return the names of a user's primary and further groups; none for a user whom this machine does not know.
+    """Return the names of a user's primary and supplementary groups, or an empty tuple for an unknown user.
 
-    It may ask a directory service, and so take long.
+    This may block while a directory service is queried.
     """
     try:
         account = pwd.getpwnam(user)

@@ -1,14 +1,14 @@
-"""The classes of agents: the one list, for the configuration, the policy engine, the executor and the tools."""
+"""The resource agent classes, shared by the configuration, scheduler, executor and tools."""
 
 RUN = ("ocf", "lsb", "heartbeat", "systemd", "service", "stonith")
-"""Those that the executor runs, each by a file of `lrmd.classes`."""
+"""The classes that the executor supports. Each has a module in `lrmd.classes`."""
 
 REMOVED = ("upstart", "nagios")
-"""Those that Pacemaker has had. They may stand in a configuration, and nothing runs them."""
+"""Classes from older Pacemaker versions. A configuration may contain them, but they cannot be run."""
 
 KNOWN = (*RUN, *REMOVED)
 
 WITH_PARAMETERS = ("ocf", "stonith")
-"""Those whose agents take parameters and describe them. All others know one service of a name on a node."""
+"""The classes whose agents have parameters. In other classes, the agent name identifies one service per node."""
 
 NEVER_PROMOTED = ("lsb", "systemd", "service", *REMOVED)

@@ -1,4 +1,4 @@
-"""The client side of a stream without asyncio: one request, one reply. For tools and agents."""
+"""A blocking socket client for tools and agents that do not use asyncio."""
 
 import socket
 from pathlib import Path
@@ -8,15 +8,15 @@ from typing import Self
 from ipc.frames import MAX_FRAME_BYTES, READ_BYTES, FrameReader, encode_frame
 
 _FIRST_SOCKET = "heartbeat.socket"
-"""Of the daemon that starts the others."""
+"""The socket of the heartbeat daemon, which starts the other daemons."""
 
 
 class Unreachable(ConnectionError):
-    """The other side does not answer, or ended the connection; the message names it and what to do."""
+    """The server cannot be reached or has closed the connection."""
 
 
 class DaemonUnreachable(Unreachable):
-    """The daemon's socket does not answer; the message names it and what to do."""
+    """A local daemon's socket cannot be reached. The message names the socket and suggests a fix."""
 
     def __init__(self, path: Path, reason: str) -> None:
         is_starting = path.name != _FIRST_SOCKET and _answers(path.with_name(_FIRST_SOCKET))
@@ -30,7 +30,7 @@ class DaemonUnreachable(Unreachable):
 
 
 def _answers(path: Path) -> bool:
-    """Whether somebody listens at a socket."""
+    """Return whether a process is listening on a Unix socket."""
     with socket.socket(socket.AF_UNIX) as door:
         door.settimeout(1.0)
         try:
@@ -41,20 +41,20 @@ def _answers(path: Path) -> bool:
 
 
 class FramedSocket:
-    """Frames over one connected socket; use as a context manager."""
+    """Sends and receives length-prefixed frames on a connected socket. Use it as a context manager."""
 
     def __init__(self, connected: socket.socket, limit: int = MAX_FRAME_BYTES) -> None:
-        """`limit`: of what the other side may send at once."""
+        """`limit` is the maximum size of a received frame."""
         self._frames = FrameReader(limit)
         self._ready: list[bytes] = []
         self._socket = connected
 
     def unreachable(self, reason: str) -> Unreachable:
-        """Return the exception that says who was lost."""
+        """Return the exception to raise for a lost connection."""
         return Unreachable(reason)
 
     def set_timeout(self, timeout_s: float | None) -> None:
-        """Change how long a receive may take; None waits for ever."""
+        """Set the socket timeout. None disables it."""
         self._socket.settimeout(timeout_s)
 
     def send(self, payload: bytes) -> None:
@@ -111,5 +111,5 @@ class BlockingConnection(FramedSocket):
         return DaemonUnreachable(self._path, reason)
 
     def fileno(self) -> int:
-        """For select()."""
+        """Return the socket's file descriptor."""
         return self._socket.fileno()

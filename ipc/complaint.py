@@ -1,4 +1,4 @@
-"""What a fence agent has to complain of, out of all that it printed."""
+"""Extract the error message from a fence agent's output."""
 
 import re
 
@@ -8,13 +8,13 @@ _LEVEL = re.compile(r"^(?:ERROR|CRITICAL|WARNING)(?::root)?: *")
 _CHATTER = re.compile(r"(?:DEBUG|INFO)\b|\+")
 _HINT = re.compile(r"Please use '-h' for usage")
 _OF_PYTHON = re.compile(r"^\S+:\d+: \w+Warning: .*\n(?:  .*\n?)?", re.MULTILINE)
-"""With the line of the source that it is about. Debian's fence_ipmilan has one at each run."""
+"""Matches a Python warning and its source line. Debian's fence_ipmilan prints one on every run."""
 _NO_STATE = "Failed: Unable to obtain correct plug status or plug is not available"
-"""All that the agents say where a board has refused them."""
+"""The only message that fence agents print when a BMC rejects their request."""
 
 
 def complaint(output: str) -> str:
-    """In one line, each thing once: Debian's agents name the cause first, and end with a hint at their options."""
+    """Return a fence agent's errors as one line, without duplicates, debug output or usage hints."""
     output = _OF_PYTHON.sub("", output).replace(_NO_STATE, f"{_NO_STATE} (wrong user, password, address or plug?)")
     lines = [_BEGINNING.sub("", line.strip()) for line in output.splitlines() if line.strip()]
     said = [_LEVEL.sub("", line) for line in lines if not _CHATTER.match(line) and not _HINT.search(line)]

@@ -1,4 +1,4 @@
-"""Lines of the log that somebody can cause as often as he likes: the first are told, and of all others the number."""
+"""Rate limiting for log messages that a client can trigger at will."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ipc.note import Note
 
 PAUSE_S = 60.0
-"""How often a number is told."""
+"""The interval between summaries of suppressed messages."""
 
 
 @dataclass(slots=True)
@@ -22,14 +22,14 @@ class _Told:
 
 
 class CountedNotes:
-    """Needs a running loop."""
+    """Logs the first messages of each cause, and a periodic count of the rest. It requires a running event loop."""
 
     def __init__(self, note: Callable[[Note], None]) -> None:
         self._note = note
         self._told: dict[str, _Told] = {}
 
     def tell(self, cause: str, note: Note, most: int = 1) -> None:
-        """Tell a note, unless `most` of the same cause were told within the last minute."""
+        """Log a record, unless `most` records with the same cause were logged within the last minute."""
         told = self._told.get(cause)
         if told is None:
             told = self._told[cause] = _Told()
@@ -47,6 +47,6 @@ class CountedNotes:
             return
         text = f"{told.left_out} more times within {PAUSE_S:g} s, the last time: {told.last.text}"
         self._note(replace(told.last, text=text, fields=told.last.fields | {"times": told.left_out}))
-        # It may go on: then the next line is a number again.
+        # If the messages continue, log only another summary.
         self._told[cause] = _Told(count=1 << 30)
         asyncio.get_running_loop().call_later(PAUSE_S, self._sum_up, cause)

@@ -1,4 +1,4 @@
-"""Who is at the other end of a Unix socket: what the kernel knows of him, never what he says."""
+"""Identify the client of a Unix socket by the credentials that the kernel reports, never by its own claims."""
 
 import contextlib
 import grp
@@ -11,23 +11,26 @@ from pathlib import Path
 from ipc.permissions import Who
 
 GROUP = "haclient"
-"""Members of this group may talk to the daemons, as with the classic stack."""
+"""The group whose members may connect to the daemons, as in Pacemaker."""
 
 _SO_PEERGROUPS = 59
-"""Linux 4.13 and later; Python has no name for it. 59 on all machines but those of alpha, mips, parisc and sparc."""
+"""A socket option of Linux 4.13 and later that Python does not define.
+
+It is 59 except on alpha, mips, parisc and sparc.
+"""
 _GROUPS_BYTES_MAX = 1024
-"""Python's bound for a socket option: 256 groups."""
+"""Python's size limit for a socket option, which allows 256 groups."""
 
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """The process that connected, with the rights that it had then."""
+    """The PID, user and groups of a client process at the time it connected."""
 
     pid: int
     uid: int
     gid: int
     groups: tuple[int, ...] = ()
-    """Its supplementary groups."""
+    """The supplementary group IDs."""
 
 
 def peer_credentials(sock: socket.socket) -> Credentials:
@@ -40,13 +43,13 @@ def peer_credentials(sock: socket.socket) -> Credentials:
 def _groups(sock: socket.socket, pid: int) -> tuple[int, ...]:
     try:
         data = sock.getsockopt(socket.SOL_SOCKET, _SO_PEERGROUPS, _GROUPS_BYTES_MAX)
-    except OSError:  # there are more
+    except OSError:  # too many groups for the buffer
         return _groups_of_process(pid)
     return tuple(number for (number,) in struct.iter_unpack("I", data))
 
 
 def _groups_of_process(pid: int) -> tuple[int, ...]:
-    """The same as the process has them now."""
+    """Return a process's current supplementary groups from /proc."""
     with contextlib.suppress(OSError):
         for line in Path(f"/proc/{pid}/status").read_text(encoding="ascii", errors="replace").splitlines():
             if line.startswith("Groups:"):
@@ -55,7 +58,7 @@ def _groups_of_process(pid: int) -> tuple[int, ...]:
 
 
 def group_id() -> int | None:
-    """The number of group haclient; None where there is no such group. It may ask a directory service."""
+    """Return the GID of haclient, or None if the group does not exist. This may query a directory service."""
     try:
         return grp.getgrnam(GROUP).gr_gid
     except KeyError:
@@ -63,7 +66,7 @@ def group_id() -> int | None:
 
 
 def who_is(peer: Credentials, group: int | None) -> Who:
-    """What somebody is to a daemon that runs as this process's user; `group` is that of `group_id`."""
+    """Classify a client for the permission table. `group` is the GID of haclient."""
     if peer.uid == 0:
         return Who.ROOT
     if peer.uid == os.geteuid():

@@ -1,6 +1,6 @@
-"""Decoding what another user, another machine or a file gives: whatever is wrong with it is a `msgspec.DecodeError`.
+"""Decode untrusted JSON and MessagePack so that every failure raises `msgspec.DecodeError`.
 
-msgspec itself raises RecursionError where a field that it passes over is nested a thousand deep.
+msgspec itself raises RecursionError if an ignored field is nested about a thousand levels deep.
 """
 
 from collections.abc import Callable
@@ -13,7 +13,7 @@ _TOO_DEEP = "it is nested too deeply"
 
 
 def from_json(data: bytes | str, kind: type[T]) -> T:
-    """Raises DecodeError."""
+    """Decode JSON into the given type. Raises DecodeError."""
     try:
         return msgspec.json.decode(data, type=kind)
     except RecursionError:
@@ -21,15 +21,15 @@ def from_json(data: bytes | str, kind: type[T]) -> T:
 
 
 def from_msgpack(data: bytes, kind: type[T]) -> T:
-    """Raises DecodeError."""
+    """Decode MessagePack into the given type. Raises DecodeError."""
     try:
         return msgspec.msgpack.decode(data, type=kind)
     except RecursionError:
         raise msgspec.DecodeError(_TOO_DEEP) from None
 
 
-def msgpack_decoder(kind: Any) -> Callable[[bytes], Any]:  # noqa: ANN401 - a union is no type
-    """For many messages of one kind, or of a union. What is returned raises DecodeError."""
+def msgpack_decoder(kind: Any) -> Callable[[bytes], Any]:  # noqa: ANN401 - also accepts unions
+    """Return a reusable function that decodes MessagePack into a type or union, and raises DecodeError on failure."""
     decode = msgspec.msgpack.Decoder(kind).decode
 
     def decoded(data: bytes) -> object:

@@ -1,4 +1,4 @@
-"""Where a node keeps its files; each directory can be moved by an environment variable or an option."""
+"""The directories in which a node stores its files. An environment variable or option can override each one."""
 
 import os
 from dataclasses import dataclass
@@ -12,20 +12,20 @@ LOG_VARIABLE = "PACEKEEPER_LOG_DIR"
 
 @dataclass(frozen=True, slots=True)
 class NodeDirectories:
-    """The four directories of one node, and the names of what lies in them."""
+    """A node's configuration, state, run and log directories, and the paths of the files in them."""
 
     config: Path
-    """ha.cf, authkeys, haresources, resource.d/ (v1 scripts)."""
+    """The directory with ha.cf, authkeys, haresources and the classic scripts in resource.d/."""
     state: Path
-    """What must survive a reboot: generation and votes, cib.xml with its sidecar, archives."""
+    """The directory for data that must survive a reboot, such as the membership state and the CIB."""
     run: Path
-    """Sockets, locks and notes of running operations; empty after a boot."""
+    """The directory for sockets, locks and records of running operations. It is empty after a boot."""
     log: Path
-    """Log files, where ha.cf names none."""
+    """The default directory for log files."""
 
     @classmethod
     def from_environment(cls, environ: "os._Environ[str] | dict[str, str] | None" = None) -> "NodeDirectories":
-        """The directories that the environment names, the usual ones where it names none."""
+        """Return the directories set in the environment, with defaults for the rest."""
         env = os.environ if environ is None else environ
         return cls(
             config=Path(env.get(CONFIG_VARIABLE) or "/etc/ha.d"),
@@ -45,27 +45,27 @@ class NodeDirectories:
 
     @property
     def heartbeat_socket(self) -> Path:
-        """Where crmd, lrmd and `heartbeat status` reach the messaging layer."""
+        """The socket of the heartbeat daemon."""
         return self.run / "heartbeat.socket"
 
     @property
     def crmd_socket(self) -> Path:
-        """Where tools and shells reach the controller."""
+        """The socket of the controller."""
         return self.run / "crmd.socket"
 
     @property
     def lrmd_socket(self) -> Path:
-        """Where the controller reaches the executor."""
+        """The socket of the executor."""
         return self.run / "lrmd.socket"
 
     @property
     def tools_socket(self) -> Path:
-        """Where the launchers of the command line tools find a process that has loaded them."""
+        """The socket of the server process that keeps the command-line tools preloaded."""
         return self.run / "tools.socket"
 
     @property
     def console_socket(self) -> Path:
-        """Where `crm console open` reaches the process with rights of the web console."""
+        """The socket of the web console's privileged process, used by `crm console open`."""
         return self.run / "console.socket"
 
     @property
@@ -75,7 +75,7 @@ class NodeDirectories:
 
     @property
     def machine_certificate(self) -> Path:
-        """What a remote machine has, and no member."""
+        """The certificate of a remote node. Full cluster members do not have this file."""
         return self.config / "machines/machine.pem"
 
     @property
@@ -85,6 +85,6 @@ class NodeDirectories:
 
 
 def other_corosync_conf() -> Path | None:
-    """The file that the environment names in the place of corosync.conf, as crmsh's scripts do."""
+    """Return the corosync.conf path from COROSYNC_MAIN_CONFIG_FILE, which crmsh scripts use, or None."""
     named = os.environ.get("COROSYNC_MAIN_CONFIG_FILE")
     return Path(named) if named else None

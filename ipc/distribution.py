@@ -1,4 +1,4 @@
-"""What differs between the families of Linux distributions, and which one this machine is of. Source: os-release(5)."""
+"""Detect the Linux distribution family from os-release(5), and provide its package names and paths."""
 
 from __future__ import annotations
 
@@ -8,17 +8,17 @@ from typing import NamedTuple
 
 
 class Family(NamedTuple):
-    """Distributions that have things in the same places, and under the same names."""
+    """A family of Linux distributions that share package names and paths."""
 
     name: str
     base: str
-    """The name of the family that it is made of, or its own."""
+    """The name of the family that this one is derived from, or its own name."""
     installer: str
     settings: str
-    """The directory of the files with variables for daemons."""
+    """The directory for the environment files of daemons."""
 
     def install(self, *needed: str) -> str:
-        """What people type to get these: keys of `_PACKAGES`, or packages that have one name everywhere."""
+        """Return the shell command that installs the given packages, using this family's names for them."""
         names = " ".join(self._packages(each) for each in needed).split()
         return " ".join([self.installer, "install", *dict.fromkeys(names)])
 
@@ -45,7 +45,7 @@ _PACKAGES = {
     "fence-agents-gce": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
     "fence-agents-kdump": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
     "fence-agents-sbd": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
-    "kdump-tools": {"Fedora": "/usr/bin/kdumpctl", "SUSE": "kdump"},  # of kexec-tools in RHEL 9, later of kdump-utils
+    "kdump-tools": {"Fedora": "/usr/bin/kdumpctl", "SUSE": "kdump"},  # in kexec-tools on RHEL 9, later kdump-utils
     "nfs-kernel-server": {"Fedora": "nfs-utils"},
     "postgresql": {"Fedora": "postgresql-server", "SUSE": "postgresql-server"},
     "python3-googleapi": {
@@ -63,14 +63,14 @@ _PACKAGES = {
         "SUSE": "resource-agents",
     },
 }
-"""By what is needed: the packages of those families in which it has another name."""
+"""For each generic package name, the packages in the families that use different names."""
 _BY_ID = {each.name.lower(): each for each in FAMILIES} | {"opensuse": SUSE, "sles": SUSE, "centos": RHEL, "ol": RHEL}
 _FILES = ("/etc/os-release", "/usr/lib/os-release")
 
 
 @cache
 def this_family() -> Family:
-    """That of this machine."""
+    """Return the distribution family of this machine."""
     for name in _FILES:
         try:
             with open(name, encoding="utf-8-sig", errors="replace") as lines:
@@ -81,7 +81,7 @@ def this_family() -> Family:
 
 
 def family_of(os_release: Iterable[str]) -> Family:
-    """By the lines of os-release; one that is not known is taken for Debian's."""
+    """Return the family that the lines of os-release describe. Unknown distributions are treated as Debian."""
     values = {name.strip(): value for name, _, value in (line.partition("=") for line in os_release)}
     names = (word.strip("\"'") for key in ("ID", "ID_LIKE") for word in values.get(key, "").split())
     return next((_BY_ID[name] for name in names if name in _BY_ID), DEBIAN)

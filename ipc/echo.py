@@ -1,7 +1,7 @@
-"""ICMP echo: the socket, a request, and what an answer says.
+"""Send ICMP echo requests and parse the replies.
 
-Sources: RFC 792 and RFC 4443 (echo request and reply), RFC 1071 (checksum), icmp(7) and raw(7). The kernel's ping
-sockets need no privilege where `net.ipv4.ping_group_range` allows them; elsewhere raw ones do, which root may open.
+Unprivileged ping sockets are used if `net.ipv4.ping_group_range` allows them. Otherwise raw sockets are used, which
+require root. Sources: RFC 792, RFC 4443, RFC 1071 (checksum), icmp(7) and raw(7).
 """
 
 import os
@@ -15,14 +15,14 @@ _PROTOCOL = {socket.AF_INET: socket.IPPROTO_ICMP, socket.AF_INET6: socket.IPPROT
 _SOL_RAW, _ICMP_FILTER, _ICMP6_FILTER = 255, 1, 1
 _TOKEN_BYTES = 8
 _PACKET_BYTES = 2048
-"""So much is read of an answer: its beginning tells all."""
+"""The number of bytes read from a reply. Only its beginning is needed."""
 
 
 class EchoSocket:
-    """Never blocks. Its token tells our replies from those to other processes, which a raw socket sees too."""
+    """A non-blocking ping socket. A random token distinguishes its replies from those for other processes."""
 
     def __init__(self, family: socket.AddressFamily = socket.AF_INET) -> None:
-        """Raises OSError where this process may not ask at all."""
+        """Open the socket. Raises OSError if this process is not permitted to send pings."""
         self.family = family
         self._token = os.urandom(_TOKEN_BYTES)
         try:
@@ -33,11 +33,11 @@ class EchoSocket:
         self.socket.setblocking(False)
 
     def ask(self, number: int, address: tuple[str, int] | tuple[str, int, int, int], length: int = 0) -> None:
-        """Send a request, with about so many bytes behind its head; one that can't leave is as good as lost."""
+        """Send an echo request with about `length` bytes of payload. A send error is treated like a lost packet."""
         data = self._token.ljust(length & ~1, b"\0")
-        # The identifier is the token's, where the kernel does not set one of its own.
+        # Derive the identifier from the token. On a ping socket, the kernel overrides it.
         kind, (identifier,) = _REQUEST[self.family], struct.unpack_from("!H", self._token)
-        # That of ICMPv6 covers addresses too, and the kernel fills it in.
+        # For ICMPv6, the kernel replaces the checksum with one that also covers the addresses.
         summed = checksum(_HEADER.pack(kind, 0, 0, identifier, number) + data)
         try:
             self.socket.sendto(_HEADER.pack(kind, 0, summed, identifier, number) + data, address)
@@ -45,9 +45,9 @@ class EchoSocket:
             return
 
     def hear(self) -> tuple[str, int] | None:
-        """Take one packet: who has answered which request; None for anything else.
+        """Read one packet and return its source and sequence number, or None if it is not a reply to this socket.
 
-        Raises OSError where there is none, and for what routers say of an earlier request.
+        Raises OSError if no packet is pending, or if a router reported an error for an earlier request.
         """
         packet, source = self.socket.recvfrom(_PACKET_BYTES)
         if self.socket.type == socket.SOCK_RAW and self.family == socket.AF_INET:
@@ -62,7 +62,7 @@ class EchoSocket:
         self.socket.close()
 
     def _hear_only_replies(self) -> None:
-        """A raw socket gets every ICMP packet of the machine. In both filters a set bit drops the type."""
+        """Make a raw socket drop all ICMP types except echo replies. In both filters, a set bit drops the type."""
         reply = _REPLY[self.family]
         if self.family == socket.AF_INET:
             self.socket.setsockopt(_SOL_RAW, _ICMP_FILTER, struct.pack("=I", 0xFFFFFFFF & ~(1 << reply)))

@@ -92,9 +92,9 @@ TEXTS = {
     NONE: "No exit status available",
 }
 _SIGNALS = range(129, 255)
-"""128 and the number of the signal that ended a program."""
+"""The exit codes of programs killed by a signal: 128 plus the signal number."""
 
 
 def text_of(code: int) -> str:
-    """The text of an exit code."""
+    """Return the description of an exit code."""
     return TEXTS.get(code) or ("Interrupted by signal" if code in _SIGNALS else "Unknown exit status")

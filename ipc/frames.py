@@ -11,14 +11,13 @@ MAX_FRAME_BYTES = limits_of(os.environ).frame
 """The largest payload that is accepted; a longer announced length is refused before it is read."""
 
 READ_BYTES = 64 * 1024
-"""So much of a stream is read at a time. For a larger buffer the C library asks the kernel each time, which costs five
-times as much (40 µs) as reading a small message."""
+"""The read buffer size. A larger buffer needs a system call to allocate, which costs five times a small read."""
 
 _LENGTH = struct.Struct(">I")
 
 
 class FrameTooLarge(ValueError):
-    """A peer announced a frame longer than the limit; the connection can't be used any more."""
+    """A frame exceeds the size limit. If a peer sent it, the connection is no longer usable."""
 
     def __init__(self, announced: int, limit: int) -> None:
         super().__init__(f"a frame of {announced} bytes was announced; at most {limit} bytes are accepted")
@@ -37,16 +36,16 @@ def encode_frame(payload: bytes) -> bytes:
 
 
 class FrameReader:
-    """Cuts a byte stream back into the payloads that `encode_frame` was given."""
+    """Splits a byte stream into the payloads of its length-prefixed frames."""
 
     def __init__(self, limit: int = MAX_FRAME_BYTES) -> None:
         self._limit = limit
         self._buffer = bytearray()
 
     def feed(self, data: bytes) -> list[bytes]:
-        """Take the next bytes of the stream, return the payloads that are now complete, in order.
+        """Add received bytes and return the payloads that are now complete, in order.
 
-        Raises FrameTooLarge as soon as a length over the limit is announced.
+        Raises FrameTooLarge as soon as a length prefix exceeds the limit.
         """
         self._buffer += data
         payloads: list[bytes] = []

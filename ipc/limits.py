@@ -1,7 +1,7 @@
-"""How large a CIB may be. What comes over sockets and links is bounded by the same figures, before it is read.
+"""The size limits of the CIB, which also bound the messages on sockets and links.
 
-They can be changed in the daemons' environment (`/etc/default/heartbeat`), alike on all nodes. Daemons read that and
-hand the figures to their cores; the constants are the usual ones.
+The constants are defaults. To change them, set the same variables in `/etc/default/heartbeat` on all nodes. The daemons
+pass the resulting limits to their cores.
 """
 
 from __future__ import annotations
@@ -13,22 +13,22 @@ MIB = 1024 * 1024
 CONFIGURATION_VARIABLE = "PACEKEEPER_CONFIGURATION_MIB_MAX"
 DOCUMENT_VARIABLE = "PACEKEEPER_DOCUMENT_MIB_MAX"
 LARGEST_MIB = 2047
-"""Beyond it neither the parser nor the length in front of a frame can count."""
+"""The largest limit that the parser and a frame's length prefix support."""
 
 CONFIGURATION_BYTES_MAX = 64 * MIB
 DOCUMENT_BYTES_MAX = 512 * MIB
 
 
 class Limits:
-    """What is taken at most, in bytes."""
+    """The maximum sizes of the CIB and of messages, in bytes."""
 
     __slots__ = ("configuration", "document")
 
     def __init__(self, configuration: int = CONFIGURATION_BYTES_MAX, document: int = DOCUMENT_BYTES_MAX) -> None:
         self.configuration = configuration
-        """A change that makes the configuration larger is refused."""
+        """The maximum size of the configuration. A change that would exceed it is rejected."""
         self.document = document
-        """The configuration with the status of all nodes."""
+        """The maximum size of the whole CIB, including the status section."""
 
     @property
     def message(self) -> int:
@@ -37,7 +37,7 @@ class Limits:
 
     @property
     def frame(self) -> int:
-        """The longest frame on a socket of this node: such a message with its address."""
+        """The maximum frame size on a local socket: the largest message plus its envelope."""
         return self.message + MIB
 
 
@@ -46,7 +46,7 @@ FRAME_BYTES_MAX = Limits().frame
 
 
 def limits_of(environ: Mapping[str, str]) -> Limits:
-    """Return what an environment says in MiB, and the usual limits where it says nothing sensible."""
+    """Return the limits set in an environment, using the defaults for missing or invalid values."""
     return Limits(
         _bytes(environ.get(CONFIGURATION_VARIABLE, ""), CONFIGURATION_BYTES_MAX),
         _bytes(environ.get(DOCUMENT_VARIABLE, ""), DOCUMENT_BYTES_MAX),

@@ -1,6 +1,6 @@
-"""Texts as they stand in XML.
+"""Escape text for XML.
 
-The standard library has the same in `xml.sax.saxutils`, which brings an HTTP client into every agent and tool.
+`xml.sax.saxutils` does the same, but importing it would load an HTTP client into every agent and tool.
 """
 
 _IN_TEXT = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
@@ -10,10 +10,10 @@ _IN_ATTRIBUTE = str.maketrans(
 
 
 def in_text(text: str) -> str:
-    """A text between two tags."""
+    """Escape a string for use as XML element content."""
     return text.translate(_IN_TEXT)
 
 
 def in_quotes(value: str) -> str:
-    """An attribute's value, with the quotes around it."""
+    """Escape a string and enclose it in quotes for use as an XML attribute value."""
     return f'"{value.translate(_IN_ATTRIBUTE)}"'

@@ -1,6 +1,6 @@
-"""Directories and files with the modes that they are to have: the umask of whoever calls decides nothing.
+"""Create files and directories with fixed permissions, regardless of the caller's umask.
 
-With umask 000 a tool would else leave directories in which anybody can put another file in the place of ours.
+With umask 000, a tool would otherwise create directories in which any user could replace the cluster's files.
 """
 
 import os
@@ -10,7 +10,10 @@ OTHERS_WRITE = stat.S_IWOTH
 
 
 def make_directory(path: str | os.PathLike[str], mode: int) -> None:
-    """Make a directory, and what is missing above it, with exactly this mode; what is there stays. Raises OSError."""
+    """Create a directory and any missing parents with exactly this mode.
+
+    Existing ones are unchanged. Raises OSError.
+    """
     whole = os.fspath(path)
     if os.path.isdir(whole):
         return
@@ -22,21 +25,21 @@ def make_directory(path: str | os.PathLike[str], mode: int) -> None:
     except FileExistsError:
         if not os.path.isdir(whole):
             raise
-        return  # somebody else was faster
+        return  # another process created it first
     made = os.stat(whole).st_mode
     if made & 0o777 != mode:
         os.chmod(whole, mode | made & stat.S_ISGID)
 
 
 def private(path: str, flags: int) -> int:
-    """An `opener` for `open`: a new file is for its owner only; one that is there keeps its mode."""
+    """An `opener` for `open` that creates files with mode 600. An existing file keeps its mode."""
     return os.open(path, flags, 0o600)
 
 
 def confine(path: str | os.PathLike[str], most: int) -> bool:
-    """Let a file or directory of this user allow nobody more than `most`; returns whether it did. Raises OSError.
+    """Remove any permissions beyond `most` from a path, and return whether its mode changed.
 
-    A link, and what belongs to somebody else, stays as it is.
+    Symbolic links and files of other users are left unchanged. Raises OSError.
     """
     found = os.lstat(path)
     mode = stat.S_IMODE(found.st_mode)
@@ -47,7 +50,7 @@ def confine(path: str | os.PathLike[str], most: int) -> bool:
 
 
 def open_to_others(path: str | os.PathLike[str]) -> str:
-    """The file, or its directory, if others than its owner and group can change it; empty where neither is so."""
+    """Return the path or its parent directory if that is world-writable, or an empty string."""
     whole = os.fspath(path)
     for place in (whole, os.path.dirname(whole) or "."):
         try:

@@ -1,4 +1,4 @@
-"""A note: what a core would log, as a value with fields."""
+"""Structured log records, called notes, which pure cores return instead of writing to a log."""
 
 from typing import Literal
 
@@ -8,10 +8,11 @@ Level = Literal["debug", "info", "notice", "warning", "error", "critical"]
 
 
 class Note(msgspec.Struct, frozen=True, tag=True):
-    """An event with fields, for the log.
+    """A structured log record.
 
-    `notice` and above are shown by default: what the cluster decided and why, and what a person must act on.
-    `event` is a stable dotted name (`view.installed`), `text` one plain sentence, `fields` what a program wants.
+    `event` is a stable dotted name such as `view.installed`, `text` is a sentence for people, and `fields` holds data
+    for programs. Levels from `notice` upwards are logged by default. Use them for cluster decisions and for conditions
+    that need an administrator.
     """
 
     level: Level
@@ -21,13 +22,13 @@ class Note(msgspec.Struct, frozen=True, tag=True):
 
 
 def render(note: Note) -> str:
-    """One log line without time and process: sentence first, then the fields as key=value, in their order."""
+    """Format a record as a log line without the timestamp and process name: `level: text [event key=value ...]`."""
     tail = " ".join(f"{key}={_quoted(value)}" for key, value in note.fields.items())
     return f"{note.level}: {note.text} [{note.event}{' ' + tail if tail else ''}]"
 
 
 def _quoted(value: str | int | bool) -> str:
-    """Users choose some of these texts: none may end its quotes, or the line."""
+    """Quote a field value, so that user-supplied text cannot break out of its quotes or the line."""
     text = str(value).lower() if isinstance(value, bool) else str(value)
     if not text.isprintable():
         text = "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)

@@ -6,7 +6,7 @@ import msgspec
 
 
 class Topic(msgspec.Struct, frozen=True):
-    """What a note is about. Logic uses this instead of the note's text."""
+    """The machine-readable subject of a status notice. Logic uses this instead of the notice's text."""
 
     code: str = "other"
     subjects: tuple[str, ...] = ()

@@ -1,13 +1,13 @@
-"""Modules that are loaded when one of their functions is called: loading is most of what a short command takes.
+"""Import a module only when one of its functions is called. Imports dominate the run time of short commands.
 
-The import stands under `if TYPE_CHECKING:`, where checkers and editors follow it, and `else:` gives the same names:
+Put the real import under `if TYPE_CHECKING:` for type checkers and editors:
 
     if TYPE_CHECKING:
         from cib import operations
     else:
         operations = on_demand("cib.operations")
 
-All that can be done with `operations.perform` is to call it, now or later.
+Attributes of the proxy can only be called; constants are not accessible through it.
 """
 
 from __future__ import annotations
@@ -33,12 +33,12 @@ class _Module:
 
 
 def on_demand(module: str) -> _Module:
-    """Return what stands for a module."""
+    """Return a proxy that imports the module when one of its functions is first called."""
     _put_off.add(module)
     return _Module(module)
 
 
 def load_what_was_put_off() -> None:
-    """For a process that serves many calls, none of which is to wait."""
+    """Import all deferred modules now, so that a long-running server does not delay later requests."""
     while _put_off:
         import_module(_put_off.pop())

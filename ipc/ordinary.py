@@ -1,18 +1,18 @@
-"""How what the messaging layer starts becomes an ordinary process again."""
+"""Drop the elevated priorities that a child process may inherit from the heartbeat daemon."""
 
 import contextlib
 import os
 
 
 def give_up_realtime() -> None:
-    """Run as everything else does. The messaging layer may have real-time priority; what it starts must not."""
+    """Switch this process to normal scheduling. Only the heartbeat daemon may run with real-time priority."""
     with contextlib.suppress(OSError):
         if os.sched_getscheduler(0) & ~os.SCHED_RESET_ON_FORK != os.SCHED_OTHER:
             os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
 
 
 def become_ordinary() -> None:
-    """Give up all precedence, also before the kernel's memory killer: agents and tools are like any other program."""
+    """Drop real-time scheduling, any negative nice value and any protection from the OOM killer."""
     give_up_realtime()
     with contextlib.suppress(OSError):
         if os.getpriority(os.PRIO_PROCESS, 0) < 0:

@@ -1,8 +1,7 @@
-"""Where the daemons' standard output and error go, and how they follow when that file is renamed (logrotate).
+"""Redirect the daemons' standard output and standard error to a log file, and reopen it after log rotation.
 
-`heartbeat` opens its log for its children. On SIGHUP it opens it anew and sends the signal on; each child does the
-same for its own worker. A child is started with the signal blocked, so that one that comes before the child is ready
-waits instead of ending it.
+On SIGHUP, `heartbeat` reopens the file and forwards the signal to its children, which do the same for their workers.
+Children start with SIGHUP blocked, so that an early signal is deferred instead of killing them.
 """
 
 import contextlib
@@ -12,18 +11,18 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 OUTPUT_VARIABLE = "PACEKEEPER_OUTPUT"
-"""Names the file that a child's standard output and error are."""
+"""The environment variable that names a child's log file."""
 
 
 def open_output(path: Path) -> int:
-    """A descriptor that appends to a log file. Raises OSError."""
+    """Open a log file for appending and return its descriptor. Raises OSError."""
     return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC | os.O_NOCTTY, 0o640)
 
 
 def reopen_output(*, worker: bool = False) -> None:
-    """Write to the file of that name from now on; where there is none, or it can't be opened, go on as before.
+    """Reopen the log file as standard output and standard error. Do nothing if none is set or it cannot be opened.
 
-    `worker`: standard output is a pipe and stays.
+    With `worker`, standard output is a pipe and is left unchanged.
     """
     path = os.environ.get(OUTPUT_VARIABLE)
     if not path:
@@ -36,14 +35,14 @@ def reopen_output(*, worker: bool = False) -> None:
 
 
 def follow_rotation(reopen: Callable[[], None] = reopen_output) -> None:
-    """From now on do this at each SIGHUP, and at one that came already. To be called first, in the main thread."""
+    """Call `reopen` on every SIGHUP, including a pending one. Call this at startup in the main thread."""
     signal.signal(signal.SIGHUP, lambda _number, _frame: reopen())
     signal.pthread_sigmask(signal.SIG_UNBLOCK, (signal.SIGHUP,))
 
 
 @contextlib.contextmanager
 def rotation_waits() -> Iterator[None]:
-    """A child that is started in here finds SIGHUP blocked, until it calls `follow_rotation`."""
+    """Block SIGHUP, so that a child started in this context defers the signal until it calls `follow_rotation`."""
     before = signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGHUP,))
     try:
         yield

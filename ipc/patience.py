@@ -1,8 +1,8 @@
-"""A time limit for another process that counts the chances which it had to run, not the clock (pure).
+"""A timeout for another process that excludes time in which the process could not run (pure).
 
-A machine may stand still: a snapshot, a live migration, a starved host. One timer at the end of the limit would be due
-when it wakes, before the other process could say a word. So the limit goes by in steps, and the time by which a step
-comes late does not count: who watches did not run then, and presumably nobody else.
+A snapshot, live migration or overloaded host can pause the whole machine. A single timer would then expire on wake-up,
+before the watched process could respond. This timeout runs in steps instead. If a step fires late, the delay is not
+counted, because the watched process was probably paused too.
 """
 
 from ipc.timers import SetTimer
@@ -11,13 +11,13 @@ from ipc.units import Milliseconds
 STEPS = 5
 STEP_MS_MAX = 2000
 LATE_MS = 100
-"""A timer that comes less late than this says nothing of a pause."""
+"""The timer delay above which a pause is assumed."""
 STRETCH_MAX = 4
-"""A process that waits for a processor all the time has so many times its limit: every limit ends."""
+"""The maximum factor by which CPU starvation extends a timeout, so that every timeout eventually expires."""
 
 
 class Patience:
-    """One limit that runs, by one timer."""
+    """A running timeout that is driven by one named timer and is extended by pauses."""
 
     def __init__(self, timer: str, limit_ms: int, since: Milliseconds) -> None:
         self._timer = timer
@@ -26,14 +26,14 @@ class Patience:
         self._due: int = since
 
     def step(self, now: Milliseconds) -> SetTimer:
-        """The timer of the next step."""
+        """Return the effect that sets the timer for the next step."""
         self._due = max(now, min(now + self._step_ms, self._ends_at))
         return SetTimer(self._timer, Milliseconds(self._due))
 
     def fired(self, now: Milliseconds, starved_ms: int = 0) -> SetTimer | None:
-        """The timer came: the next one, or None when the limit is used up.
+        """Handle the timer and return the next step, or None if the timeout has expired.
 
-        `starved_ms`: how long the other process was ready to run during this step, and had no processor.
+        `starved_ms` is how long the watched process waited for a CPU during this step.
         """
         late_ms = now - self._due
         not_counted = min(starved_ms, self._step_ms - self._step_ms // STRETCH_MAX)

@@ -1,44 +1,44 @@
-"""Who may do what at each door of a node: the one table by which the daemons admit and refuse.
+"""The table that defines which users may perform which operations on each interface of a node.
 
-docs/user/security.md shows the same table to people, and tests compare the two with each other and with a live node.
+The manual shows the same table, and tests compare both with a live node.
 
-`Who` is never what somebody says of himself. On a Unix socket the kernel tells user and groups (`ipc.credentials`),
-which makes him ROOT, DAEMONS, MEMBER or OTHER; which of the other members he is, only the controller can tell, who has
-the configuration with the access lists. So nothing but `crmd.socket` may treat members differently.
+Clients are never trusted to identify themselves. Socket credentials (`ipc.credentials`) classify a client as ROOT,
+DAEMONS, MEMBER or OTHER. Finer distinctions require the ACLs, which only the controller has. Only `crmd.socket` may
+therefore treat members of haclient differently from each other.
 """
 
 from enum import Enum
 
 
 class Who(Enum):
-    """Somebody at a door, as the page's columns name him."""
+    """A category of client. The values are the column headings of the table in the manual."""
 
     ROOT = "root"
     DAEMONS = "daemons' user"
-    """The user that the daemons run as: on a usual node that is root."""
+    """The user that the daemons run as, normally root."""
     HACLUSTER = "hacluster"
     MEMBER = "member, lists off"
-    """Of group haclient, while the option enable-acl is off."""
+    """A member of the haclient group while enable-acl is false."""
     LISTED = "member with a list"
     UNLISTED = "member without one"
     OTHER = "others"
     REMOTE = "remote user"
-    """Has logged in at the port for other machines."""
+    """A user who has logged in on the remote administration port."""
 
 
 class Right(Enum):
-    """The answer to whether somebody may do something."""
+    """An entry in the permission table."""
 
     YES = "yes"
     NO = "no"
     LISTS = "lists"
-    """What his access list allows; while the lists are off, everything."""
+    """Allowed as far as the user's ACL permits, or fully if ACLs are disabled."""
     OWN = "own"
-    """With what is his own: his files, or processes that run as the same user."""
+    """Allowed only for the user's own files and processes."""
 
 
 class Door(Enum):
-    """A way into the cluster from outside of its daemons."""
+    """A socket, port or directory through which users can access the cluster."""
 
     HEARTBEAT = "heartbeat.socket"
     EXECUTOR = "lrmd.socket"
@@ -51,7 +51,7 @@ class Door(Enum):
 
 
 class Deed(Enum):
-    """Something that can be done at a door, in the words of the page."""
+    """An operation that requires permission. The values are the row labels of the table in the manual."""
 
     ASK_STATUS = "see the node's view, links and processes"
     STOP_NODE = "stop the node"
@@ -100,27 +100,27 @@ _ROWS: tuple[tuple[Door, Deed, tuple[Right, ...]], ...] = (
 )
 
 DOOR_OF = {deed: door for door, deed, _ in _ROWS}
-"""Where something is done; in the page's order."""
+"""The interface of each operation, in table order."""
 _RIGHTS = {deed: dict(zip(Who, rights, strict=True)) for _, deed, rights in _ROWS}
 
 
 def right(who: Who, deed: Deed) -> Right:
-    """What the table says."""
+    """Return the permission table's entry for a client category and an operation."""
     return _RIGHTS[deed][who]
 
 
 def may(who: Who, deed: Deed) -> bool:
-    """Whether somebody may do it without asking anything else, such as access lists."""
+    """Return whether an operation is allowed unconditionally, without consulting ACLs."""
     return right(who, deed) is Right.YES
 
 
 def may_enter(who: Who, door: Door) -> bool:
-    """Whether there is anything at all that somebody may do there."""
+    """Return whether a client category may perform any operation on an interface."""
     return any(right(who, deed) is not Right.NO for deed, its_door in DOOR_OF.items() if its_door is door)
 
 
 def those_who_may(deed: Deed) -> str:
-    """Words for a refusal: those for whom no list is needed."""
+    """Describe the users who are unconditionally allowed an operation, for an error message."""
     names = {
         Who.ROOT: "root",
         Who.DAEMONS: "the daemons' user",

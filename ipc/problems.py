@@ -1,4 +1,4 @@
-"""Problems found in a configuration file, as values; text is made at the edge, where they are shown."""
+"""Structured errors and warnings about configuration files, and their formatting for display."""
 
 import re
 from collections.abc import Iterable
@@ -13,24 +13,24 @@ Severity = Literal["info", "warning", "error"]
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """One thing that is wrong, or not used, in a file. With any `error` nothing is started."""
+    """An error, warning or hint about a configuration file. Any error prevents startup."""
 
     severity: Severity
     file: Path
     line: int
-    """Counted from 1; 0 when it is about the file as a whole."""
+    """The line number, starting at 1, or 0 for the whole file."""
     text: str
-    """What is wrong, naming the directive or field."""
+    """The description of the problem, including the directive or field."""
     value: str = ""
-    """The words that are wrong, as they stand in the file."""
+    """The offending value as it appears in the file."""
     expected: str = ""
-    """What would be right."""
+    """A description of the valid values."""
     column: int = 0
-    """Where `value` begins, counted from 1; 0 when that is not known."""
+    """The column of `value`, starting at 1, or 0 if unknown."""
 
 
 def render(problem: Problem) -> str:
-    """One line in the form that editors understand: `FILE:LINE:COLUMN: severity: text; expected …`."""
+    """Format a problem as `FILE:LINE:COLUMN: severity: text; expected …`. Editors and released nodes parse this."""
     place = str(problem.file)
     if problem.line:
         place += f":{problem.line}"
@@ -42,15 +42,15 @@ def render(problem: Problem) -> str:
 
 
 def lines_of(text: str) -> list[str]:
-    """The lines as editors count them: other characters at which `str.splitlines` breaks are part of a line."""
+    """Split text at CR, LF and CRLF only, so that line numbers match those in an editor."""
     return _LINE_END.split(text)
 
 
 def is_plain(word: str) -> bool:
-    """Whether a word holds only characters that people can see, and was valid UTF-8 before it was decoded."""
+    """Return whether a word is printable and was decoded from valid UTF-8."""
     return word.isprintable() and "\ufffd" not in word
 
 
 def has_errors(problems: Iterable[Problem]) -> bool:
-    """Whether any of them forbids a start."""
+    """Return whether any of the problems is an error."""
     return any(problem.severity == "error" for problem in problems)

@@ -1,20 +1,21 @@
-"""How a node that must not go on is rebooted."""
+"""The emergency reboot with which a node fences itself."""
 
 import ctypes
 import os
 
 WATCHDOG_VARIABLE = "PACEKEEPER_WATCHDOG"
-"""Names the watchdog device where one is armed: only there a stop that fails, with nobody to order anything, may reboot
-the node. `heartbeat` sets it for its children."""
+"""The environment variable in which `heartbeat` names its armed watchdog device for its children.
+
+Only if it is set may a failed emergency stop reboot the node.
+"""
 
 _RB_AUTOBOOT = 0x01234567
 
 
 def reboot_machine() -> str:
-    """Reboot at once, syncing nothing. Returns only when that is refused, with the reason.
+    """Reboot immediately without syncing disks. Return an error message if that fails.
 
-    By reboot(2), which in a container ends the container and not its host; /proc/sysrq-trigger would not make that
-    difference.
+    In a container, reboot(2) ends only the container, whereas /proc/sysrq-trigger would reboot the host.
     """
     libc = ctypes.CDLL(None, use_errno=True)
     libc.reboot(_RB_AUTOBOOT)

@@ -1,9 +1,9 @@
-"""What a daemon answers to somebody who may not do what he asks."""
+"""The reply that a daemon sends when it denies a request."""
 
 import msgspec
 
 
 class NotPermitted(msgspec.Struct, frozen=True, tag=True):
-    """It was not done; the text is a sentence for the person."""
+    """The request was denied and not performed. `text` gives the reason for the user."""
 
     text: str

@@ -1,4 +1,4 @@
-"""Go on as another user, for good: for what a daemon of root's runs because somebody else asked."""
+"""Permanently drop root privileges, for work that a daemon does on behalf of another user."""
 
 import ctypes
 import os
@@ -9,10 +9,10 @@ _CAPABILITIES_VERSION = 0x20080522
 
 
 def become_user(uid: int, gid: int, groups: Sequence[int]) -> None:
-    """Have the rights of this user and these groups, no capabilities, and no way to more. Raises OSError.
+    """Switch to the given user and groups, drop all capabilities and set no_new_privs. Raises OSError.
 
-    By the kernel's rules the change of user takes away all capabilities but the inheritable ones, which a program with
-    capabilities of its own could get back; and who asked may be kept from programs such as sudo.
+    Changing the user keeps inheritable capabilities, which a program with file capabilities could regain. no_new_privs
+    is needed because the requester may itself be barred from programs such as sudo.
     """
     assert uid != 0, "root's rights are what is to be given up"
     os.setgroups(groups)

@@ -1,4 +1,4 @@
-"""Text files as editors save them: in UTF-8 with or without a mark, or in UTF-16."""
+"""Convert text files that were saved as UTF-16 or with a byte-order mark to plain UTF-8."""
 
 import codecs
 
@@ -7,7 +7,7 @@ _UTF_16 = {codecs.BOM_UTF16_LE: "utf-16-le", codecs.BOM_UTF16_BE: "utf-16-be"}
 
 
 def as_utf8(data: bytes) -> bytes:
-    """The same text in UTF-8 without a byte-order mark; other bytes are left as they are."""
+    """Return the text as UTF-8 without a byte-order mark. Data in any other encoding is returned unchanged."""
     if data.startswith(_UTF_8):
         return data.removeprefix(_UTF_8)
     encoding = _UTF_16.get(data[:2]) or _unmarked(data)
@@ -20,7 +20,7 @@ def as_utf8(data: bytes) -> bytes:
 
 
 def _unmarked(data: bytes) -> str | None:
-    """UTF-16 without a mark: in such files every other byte is zero, but for letters beyond Latin ones."""
+    """Detect UTF-16 without a byte-order mark, in which every second byte of Latin text is zero."""
     half = len(data) // 2
     if half and data[1::2].count(0) > half * 3 / 4 and 0 not in data[::2]:
         return "utf-16-le"

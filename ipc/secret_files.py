@@ -1,7 +1,7 @@
-"""Values that are kept in files of each node in the place of the CIB, which more people may read.
+"""Secret parameter values that are stored in files on each node, because more users can read the CIB.
 
-The parameter's value in the CIB is then `MARK`, as Pacemaker's cibsecret writes it, and the executor puts the value
-from this node's file in its place when it runs an agent.
+The CIB contains the placeholder `MARK`, as with Pacemaker's cibsecret. The executor substitutes the value from the
+local file when it runs an agent.
 """
 
 import os
@@ -11,17 +11,17 @@ from ipc.directories import NodeDirectories
 
 MARK = "lrm://"
 BROUGHT = "secrets"
-"""In the run directory of a remote machine: the values that a member has sent."""
+"""The subdirectory of a remote node's run directory that holds the secrets received from a member."""
 BYTES_MAX = 64 * 1024
-"""What an environment variable can hold is not much more."""
+"""The maximum size of a secret, which must fit into an environment variable."""
 
 
 class NoSecret(Exception):
-    """This node has no file with the value, or it can't be used; the text says why."""
+    """A secret's file is missing or unusable on this node. The message gives the reason."""
 
 
 def secret_path(directories: NodeDirectories, resource: str, name: str) -> Path:
-    """The file with the value of a parameter. Raises NoSecret for names that can't be those of files."""
+    """Return the path of a secret parameter's file. Raises NoSecret if a name is not a valid file name."""
     for part in (resource, name):
         if not part or "/" in part or "\0" in part or part in (".", ".."):
             raise NoSecret(f"{part!r} can't be the name of a file")
@@ -29,14 +29,14 @@ def secret_path(directories: NodeDirectories, resource: str, name: str) -> Path:
 
 
 def brought_path(directories: NodeDirectories, resource: str, name: str) -> Path:
-    """Where a remote machine has the value for a while. Raises NoSecret."""
+    """Return the path at which a remote node temporarily stores a received secret. Raises NoSecret."""
     return (
         directories.run / BROUGHT / secret_path(directories, resource, name).relative_to(directories.state / "secrets")
     )
 
 
 def read_secret(directories: NodeDirectories, resource: str, name: str) -> str:
-    """The value. Raises NoSecret."""
+    """Return the value of a resource's secret parameter. Raises NoSecret."""
     brought = brought_path(directories, resource, name)
     path = brought if os.path.exists(brought) else secret_path(directories, resource, name)
     try:

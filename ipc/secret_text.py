@@ -1,4 +1,4 @@
-"""Recognizes secrets by their names or by the surrounding text."""
+"""Recognise and mask secrets by their parameter names or by the surrounding text."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from functools import lru_cache
 
 MASK = "******"
 PATTERNS = ("*passw*", "*passphrase*", "*secret*", "*api_key*", "*apikey*", "community")
-"""Names whose values are not shown unless that is asked for; `community` is the password of SNMP."""
+"""The names whose values are masked by default. `community` is the SNMP password."""
 _SETTING = re.compile(r"(?<![\w-])-{0,2}([\w-]{1,64})=[^\s,]")
 _WORD = r"""(?:"[^"]{1,256}"|'[^']{1,256}'|[^\s"']+)"""
 _NAMELESS = re.compile(
     "|".join(
         f"({before}){secret}"
         for before, secret in (
-            (r"(?<![\w-])pass=", r"""[^\s,"']+"""),  # mount.cifs(8), as the next one
+            (r"(?<![\w-])pass=", r"""[^\s,"']+"""),  # this and the next pattern are for mount.cifs(8)
             (r"(?<![\w-])user(?:name)?=[^\s,%]{1,128}%", r"""[^\s,"']+"""),
             (r"://[^\s/:@]{0,128}:", r"[^\s/@]{1,256}(?=@)"),
             (r"(?<![\w-])--passw(?:or)?d +(?!-)", _WORD),
@@ -27,16 +27,16 @@ _NAMELESS = re.compile(
         )
     )
 )
-"""Passwords that no name of `PATTERNS` stands before: in mount options, addresses, and the commands of usual checks."""
+"""Matches passwords that `PATTERNS` does not cover: in mount options, URLs and common commands."""
 
 
 def is_secret(name: str, patterns: tuple[str, ...] = PATTERNS) -> bool:
-    """Whether the value of a parameter or attribute is to be masked; large and small letters are the same."""
+    """Return whether a parameter or attribute name denotes a secret, ignoring case."""
     return any(fnmatchcase(name.lower(), pattern.lower()) for pattern in patterns)
 
 
 def is_masked(name: str, value: str, patterns: tuple[str, ...] = PATTERNS) -> bool:
-    """Whether it is secret, or has a secret in it as `options="user=a,password=b"` has. Nothing is without patterns."""
+    """Return whether a value is a secret or contains one, such as `user=a,password=b`. False without patterns."""
     if is_secret(name, patterns):
         return True
     named = (is_secret(found[1], patterns) for found in _SETTING.finditer(value))
@@ -44,7 +44,7 @@ def is_masked(name: str, value: str, patterns: tuple[str, ...] = PATTERNS) -> bo
 
 
 def masked_text(text: str, patterns: tuple[str, ...] = PATTERNS) -> str:
-    """Without what stands behind `password=` and the like, nor where it does in `ftp://user:password@host`."""
+    """Return the text with secrets masked, such as those in `password=x` and `ftp://user:x@host`."""
     named = _assignments(patterns).sub(rf"\g<1>{MASK}", text)
     return _NAMELESS.sub(lambda found: f"{found[found.lastindex or 0]}{MASK}", named)
 
@@ -57,10 +57,10 @@ def embedded_secrets(text: str, patterns: tuple[str, ...] = PATTERNS) -> list[st
 
 @lru_cache(maxsize=8)
 def _assignments(patterns: tuple[str, ...]) -> re.Pattern[str]:
-    # Names are short; a bound keeps long lines of logs from taking long.
+    # Limit the name length, so that matching long log lines stays fast.
     words = [re.escape(each).replace(r"\*", r"[\w-]{0,64}") for each in patterns]
     return re.compile(
-        r"(?!(?-i:NOPASSWD): /)"  # sudoers(5): what may be run as root has to be seen
+        r"(?!(?-i:NOPASSWD): /)"  # sudoers(5) rules must stay visible
         rf"(?<![\w-])((?:{'|'.join(words)})[\"']?\s*[=:]\s*)(?:\"[^\"]*\"|'[^']*'|[^\s\"',;]+)",
         re.IGNORECASE,
     )

@@ -1,7 +1,7 @@
-"""What the supervisor (`heartbeat`) and its children tell each other over the heartbeat socket.
+"""The messages between the supervisor (`heartbeat`) and its child processes.
 
-A child connects and sends `Attach` first. A connection's end is the sign that the other side died. `lrmd` needs only
-these types; what crmd gets in addition is in heartbeat.messages.
+A child connects to the heartbeat socket and first sends `Attach`. A closed connection means that the other side has
+died. `lrmd` uses only these messages; `heartbeat.messages` defines the additional ones for crmd.
 """
 
 from typing import Literal
@@ -17,16 +17,16 @@ SELF_STOP_FINISHED = "finished"
 
 
 class Attach(msgspec.Struct, frozen=True, tag=True):
-    """Child to supervisor, first message of a connection: who is calling."""
+    """The first message on a connection, with which a child process identifies itself to the supervisor."""
 
     process: ProcessName
     pid: int
 
 
 class ViewState(msgspec.Struct, frozen=True, tag=True):
-    """Supervisor to lrmd at once after Attach and at each change: the installed view, 0 when outside any view.
+    """The current view number, or 0 if there is no view. It is sent to lrmd after `Attach` and on every change.
 
-    lrmd refuses every order while `number` is 0, and orders whose stamp is older than the newest it has seen.
+    lrmd rejects all action requests while the number is 0. It also rejects requests with an outdated stamp.
     """
 
     number: int
@@ -39,12 +39,11 @@ class ViewState(msgspec.Struct, frozen=True, tag=True):
 
 
 class ExecutorState(msgspec.Struct, frozen=True, tag=True):
-    """lrmd to supervisor after Attach and at each change: whether anything is active or in flight here.
+    """The executor's report to the supervisor, sent after `Attach` and on every change.
 
-    What StopEverything has left running does not count.
-
-    A restarted heartbeat joins only when `empty` is true or `settled` is true (leftovers are known and will be
-    probed).
+    `empty` means that no resource is active and no operation is in flight, apart from resources deliberately left
+    running. `settled` means that all leftover resources are known and will be probed. A restarted node joins only if
+    one of them is true.
     """
 
     empty: bool
@@ -52,11 +51,11 @@ class ExecutorState(msgspec.Struct, frozen=True, tag=True):
 
 
 class StopEverything(msgspec.Struct, frozen=True, tag=True):
-    """Supervisor to lrmd: the node leaves in good order; stop what is left in reverse order of start, then exit."""
+    """Instructs lrmd to stop the remaining resources in reverse start order, and then exit."""
 
     reason: str
     leave: tuple[str, ...] = ()
-    """Resources that are not managed now: they go on running, and the next lrmd knows them."""
+    """The unmanaged resources to leave running. They are recorded for the next lrmd."""
 
 
 SupervisorToChild = ViewState | StopEverything

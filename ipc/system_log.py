@@ -1,6 +1,6 @@
-"""The daemons' lines in the system's log, which is the journal where systemd runs: one form for all, with the node.
+"""Send the daemons' log records to syslog or the systemd journal, tagged with the node name.
 
-Source: RFC 3164 for the priority and the tag; sd_notify(3) for how a service knows that it is one.
+Sources: RFC 3164 for the format, and sd_notify(3) for detecting that systemd started the process.
 """
 
 import os
@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from ipc.note import Level, Note, render
 
 FACILITY_VARIABLE = "PACEKEEPER_LOG_FACILITY"
-"""How the messaging layer tells its children."""
+"""The environment variable in which the heartbeat daemon passes the syslog facility to its children."""
 FACILITIES = {
     "kern": 0, "user": 1, "mail": 2, "daemon": 3, "auth": 4, "syslog": 5, "lpr": 6, "news": 7, "uucp": 8, "cron": 9,
     "authpriv": 10, "ftp": 11, **{f"local{number}": 16 + number for number in range(8)},
@@ -21,22 +21,24 @@ _LINE_BYTES_MAX = 8192
 
 
 def usual_facility(environ: Mapping[str, str]) -> str:
-    """Where ha.cf names none: people look for a unit's lines in the journal."""
+    """Return the default syslog facility: `daemon` under systemd, where users expect journal entries,
+    otherwise none.
+    """
     return "daemon" if "NOTIFY_SOCKET" in environ else ""
 
 
 class SystemLog:
-    """Never waits: a line that the system's log does not take is in the node's own."""
+    """A non-blocking syslog client. It drops lines that syslog cannot accept, since the node has its own log."""
 
     def __init__(self, process: str, facility: str, path: str = _SOCKET) -> None:
-        """`facility` empty: nothing is sent."""
+        """An empty `facility` disables sending."""
         self._tag = f"{process}[{os.getpid()}]"
         self._facility = FACILITIES.get(facility)
         self._path = path
         self._socket: socket.socket | None = None
 
     def send(self, node: str, note: Note) -> None:
-        """One line."""
+        """Send one log record."""
         if self._facility is None:
             return
         line = render(Note(note.level, note.event, note.text, {**note.fields, "on": node}))

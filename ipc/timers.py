@@ -13,12 +13,12 @@ class SetTimer(msgspec.Struct, frozen=True, tag=True):
 
 
 class CancelTimer(msgspec.Struct, frozen=True, tag=True):
-    """Effect: forget the timer of this name, if there is one."""
+    """Effect: cancel the named timer, if it is set."""
 
     name: str
 
 
 class TimerFired(msgspec.Struct, frozen=True, tag=True):
-    """Event: a timer's time has come."""
+    """Event: the named timer has expired."""
 
     name: str

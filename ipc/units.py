@@ -1,4 +1,4 @@
-"""Units that are types, so that two kinds of number are never mixed up."""
+"""Distinct types for monotonic time and wall-clock time, so that the type checker catches confusion between them."""
 
 from typing import NewType
 
@@ -6,4 +6,4 @@ Milliseconds = NewType("Milliseconds", int)
 """A point in time or a duration on the monotonic clock (CLOCK_BOOTTIME), whole milliseconds."""
 
 WallSeconds = NewType("WallSeconds", int)
-"""Seconds since the epoch: for date rules, failure expiry and what people read; never for timeouts."""
+"""Unix time in seconds. Use it for date rules, failure expiry and display, but never for timeouts."""

@@ -19,7 +19,7 @@ BACKLOG = 128
 
 
 def read_in_pieces(transport: asyncio.BaseTransport) -> None:
-    """Let a transport of asyncio read READ_BYTES at a time; by itself it makes room for 256 KiB."""
+    """Limit an asyncio transport's read buffer to READ_BYTES instead of the default 256 KiB."""
     transport.max_size = READ_BYTES  # type: ignore[attr-defined]
 
 
@@ -34,18 +34,18 @@ class Connection:
         self._frames = FrameReader()
         self._ready: list[bytes] = []
         self._unsent: list[bytes] = []
-        """Frames of this turn of the event loop: they leave together, with one call of the system."""
+        """The frames queued in this loop iteration, which are sent with a single system call."""
         read_in_pieces(writer.transport)
         self.peer = peer_credentials(writer.get_extra_info("socket"))
         self.who = Who.OTHER
-        """What the peer is to a daemon that listens; set by `serve`."""
+        """The client's category in the permission table, set by `serve`."""
 
     def take_at_most(self, frame_bytes: int) -> None:
-        """End the connection when the peer announces a longer frame. To be said before anything was received."""
+        """Limit the size of received frames; a larger one ends the connection. Call this before receiving."""
         self._frames = FrameReader(frame_bytes)
 
     def send(self, payload: bytes) -> None:
-        """Queue one frame; never waits. A peer that lets too much pile up loses the connection."""
+        """Queue a frame without blocking. The connection is aborted if the peer lets the queue grow too large."""
         if self._writer.is_closing():
             return
         if not self._unsent:
@@ -62,7 +62,7 @@ class Connection:
 
     @property
     def queued_bytes(self) -> int:
-        """How much waits for the peer to read it."""
+        """The number of bytes queued for the peer."""
         return sum(map(len, self._unsent)) + self._writer.transport.get_write_buffer_size()
 
     async def drain(self) -> None:
@@ -84,7 +84,7 @@ class Connection:
         return self._ready.pop(0)
 
     def close(self) -> None:
-        """Close after what is queued was written."""
+        """Close the connection after the queued data has been written."""
         self._flush()
         self._writer.close()
 
@@ -94,10 +94,10 @@ StreamHandler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable
 
 
 class Listener:
-    """Lets clients in at a Unix socket, and ends alike in every version of Python.
+    """A Unix socket server that closes in the same way in every Python version.
 
-    From 3.12 on the end of asyncio's server waits for its clients, so that any tool could hold a daemon up. From 3.13
-    on it removes the socket's name, which is for the owner to do: it may have given up the right to that.
+    Since 3.12, closing an asyncio server waits for its clients, so any tool could delay a daemon's exit. Since 3.13 it
+    also removes the socket file, which a process that dropped privileges may be unable to do.
     """
 
     def __init__(self, server: asyncio.Server, bound: socket.socket) -> None:
@@ -106,7 +106,7 @@ class Listener:
 
     @classmethod
     async def at(cls, bound: socket.socket, handler: StreamHandler) -> Self:
-        """Listen at a socket that has its name and its mode."""
+        """Start listening on a socket that is already bound and has its permissions set."""
         if sys.version_info >= (3, 13):
             server = await asyncio.start_unix_server(handler, sock=bound, backlog=BACKLOG, cleanup_socket=False)
         else:
@@ -114,11 +114,11 @@ class Listener:
         return cls(server, bound)
 
     def let_wait(self, count: int) -> None:
-        """So many may come at once; they are still let in a few at a time."""
+        """Set the listen backlog. Connections are still accepted a few at a time."""
         self._bound.listen(count)
 
     def close(self) -> None:
-        """Let nobody in any more. Who is in stays, and so does the socket's name."""
+        """Stop accepting connections. Existing connections and the socket file remain."""
         self._server.close()
 
     async def __aenter__(self) -> Self:
@@ -129,9 +129,9 @@ class Listener:
 
 
 async def serve(path: Path, handler: Handler) -> Listener:
-    """Listen on `path` (a stale socket is replaced); `handler` runs for each connection that is permitted.
+    """Listen on `path`, replacing a stale socket, and run `handler` for each permitted client.
 
-    The socket's name says which door it is.
+    The socket's file name selects the applicable rows of the permission table.
     """
     door = Door(path.name)
 
@@ -142,8 +142,7 @@ async def serve(path: Path, handler: Handler) -> Listener:
             if may_enter(connection.who, door):
                 await handler(connection)
         except asyncio.CancelledError:
-            # Only the end of the daemon cancels this task, and nobody waits for it; a cancelled one would be reported
-            # by asyncio as an error of the daemon.
+            # Only the daemon's exit cancels this task. asyncio would report the cancellation as an error.
             pass
         finally:
             connection.close()
@@ -152,7 +151,7 @@ async def serve(path: Path, handler: Handler) -> Listener:
     with contextlib.ExitStack() as unless_served:
         listener = unless_served.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_STREAM))
         listener.bind(str(path))
-        # Before anybody can connect, whatever the umask is.
+        # Set the permissions before any client can connect, regardless of the umask.
         group = _set_mode(path, door)
         server = await Listener.at(listener, accepted)
         unless_served.pop_all()
@@ -171,7 +170,7 @@ def _make_room(path: Path) -> None:
 
 
 def _set_mode(path: Path, door: Door) -> int | None:
-    """Let those connect who may do something here. The number of their group, asked for once: that may take long."""
+    """Set a socket's permissions. Return the GID of haclient if it has access, to avoid repeating a slow lookup."""
     group = group_id() if may_enter(Who.MEMBER, door) else None
     path.chmod(0o600 if group is None else 0o660)
     if group is not None:

@@ -1,4 +1,4 @@
-"""Room for those who may ask a daemon something but not order it: they can't use up what it needs for its own work."""
+"""Limit the connections, request sizes and log output of unprivileged clients, so they cannot exhaust a daemon."""
 
 from collections import Counter
 from collections.abc import Callable
@@ -9,21 +9,21 @@ from ipc.note import Note
 from ipc.unix import Connection
 
 EACH_MAX, ALL_MAX = 16, 128
-"""Connections of one user, and of all."""
+"""The maximum number of connections per user, and in total."""
 QUESTION_BYTES_MAX = MIB
 LINES_MAX = 5
-"""Of one kind about one user, within a minute."""
+"""The maximum number of log lines per minute for each event and user."""
 
 
 class UnprivilegedClients:
-    """Who is there. `log` is told of a user who wants too much, and then how often."""
+    """Counts the connections of unprivileged users, and logs violations with a rate limit."""
 
     def __init__(self, log: Callable[[Note], None]) -> None:
         self._counted = CountedNotes(log)
         self._open: Counter[int] = Counter()
 
     def come(self, connection: Connection) -> str:
-        """Let somebody in, for questions of a usual length; why not, else nothing."""
+        """Admit a client and limit its request size. Return the reason for a rejection, or an empty string."""
         uid = connection.peer.uid
         if self._open[uid] >= EACH_MAX:
             refusal = f"user {uid} has {EACH_MAX} connections here already: end one first"
@@ -37,12 +37,12 @@ class UnprivilegedClients:
         return refusal
 
     def tell(self, connection: Connection, event: str, text: str) -> None:
-        """Log what somebody has done wrong, which he can do as often as he likes."""
+        """Log a warning about a client, with a rate limit."""
         pid, uid = connection.peer.pid, connection.peer.uid
         self._counted.tell(f"{event} {uid}", Note("warning", event, text, {"pid": pid, "uid": uid}), LINES_MAX)
 
     def go(self, connection: Connection) -> None:
-        """Somebody who was let in has left."""
+        """Record that an admitted client has disconnected."""
         uid = connection.peer.uid
         self._open[uid] -= 1
         if not self._open[uid]:

@@ -1,4 +1,4 @@
-"""Writing a file so that it is there whole or not at all, whoever reads it meanwhile and whatever fails."""
+"""Write files so that neither a concurrent reader nor a failure results in partial content."""
 
 import contextlib
 import fcntl
@@ -8,15 +8,15 @@ import struct
 import time
 
 LOCK_WAIT_S = 10.0
-"""Whoever may read a file can lock it for ever: after so long the lock is not heeded."""
+"""The time after which a lock is ignored, because any user who can read a file could lock it forever."""
 _LOOK_S = 0.005
 _FLOCK = struct.Struct("hhqqi")
 
 
 def replace_file(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
-    """Put a file on disk in the place of an earlier one, whose permissions and owner it takes; a new one gets `mode`.
+    """Replace a file atomically and durably, keeping its owner and permissions.
 
-    Without a mode the process's umask decides. A device or a pipe is written to as it is. Raises OSError.
+    A new file gets `mode`, or follows the umask if that is None. A device or pipe is written directly. Raises OSError.
     """
     path = os.path.realpath(name)
     try:
@@ -30,12 +30,12 @@ def replace_file(name: str | os.PathLike[str], data: bytes, mode: int | None = N
     directory, short = os.path.split(path)
     temporary = os.path.join(directory, f".{short[:200]}.{os.getpid()}")
     flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW
-    # Nobody else may read it before it has the permissions that it is to have.
+    # Keep the file private until its final permissions are set.
     descriptor = os.open(temporary, flags, 0o666 if before is None and mode is None else 0o600)
     try:
         with os.fdopen(descriptor, "wb") as file:
             if before is not None and (before.st_uid, before.st_gid) != (os.geteuid(), os.getegid()):
-                with contextlib.suppress(PermissionError):  # who may write a file need not be able to give one away
+                with contextlib.suppress(PermissionError):  # write access does not imply the right to chown
                     os.fchown(descriptor, before.st_uid, before.st_gid)
             if before is not None or mode is not None:
                 os.fchmod(descriptor, stat.S_IMODE(before.st_mode) if before is not None else mode or 0)
@@ -50,13 +50,14 @@ def replace_file(name: str | os.PathLike[str], data: bytes, mode: int | None = N
 
 
 def rewrite_file(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
-    """As `replace_file`, but an earlier file stays the same one, for programs that hold it open.
+    """Overwrite a file in place, keeping its inode for programs that have it open.
 
-    It is written only once a complete copy beside it is on disk, and has room for all of it. What fails after that
-    leaves the copy. `read_whole` sees no half of it. Raises OSError.
+    A complete copy is written next to it and disk space is reserved first. If a later step fails, the copy remains.
+    `read_whole` never sees partial content. Raises OSError.
     """
     path = os.path.realpath(name)
-    if not os.path.isfile(path) or not os.access(path, os.W_OK):  # its directory may allow what it forbids itself
+    # the directory may be writable even if the file is not
+    if not os.path.isfile(path) or not os.access(path, os.W_OK):
         replace_file(path, data, mode)
         return
     copy = f"{path}.{os.getpid()}"
@@ -80,14 +81,14 @@ def rewrite_file(name: str | os.PathLike[str], data: bytes, mode: int | None = N
 
 
 def read_whole(name: str | os.PathLike[str]) -> bytes:
-    """What a file has before or after a `rewrite_file`. Raises OSError."""
+    """Read a file, waiting for any `rewrite_file` in progress. Raises OSError."""
     with open(name, "rb") as file:
         _lock(file.fileno(), fcntl.F_RDLCK)
         return file.read()
 
 
 def _lock(descriptor: int, kind: int) -> None:
-    """Until it is closed. Such a lock holds between threads too, and `flock FILE crm …` is not in its way."""
+    """Lock a file until it is closed. An OFD lock works between threads and does not conflict with `flock FILE crm`."""
     whole = _FLOCK.pack(kind, os.SEEK_SET, 0, 0, 0)
     for _ in range(int(LOCK_WAIT_S / _LOOK_S)):
         try:
@@ -101,7 +102,7 @@ def _lock(descriptor: int, kind: int) -> None:
 
 
 def _sync_directory(directory: str) -> None:
-    """The new name is on disk, too."""
+    """Fsync a directory to make a rename durable."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(descriptor)

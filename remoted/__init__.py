@@ -1,9 +1,8 @@
-"""The daemon of a machine that only runs services: it has an executor, no vote, and no copy of the configuration.
+"""The daemon of a remote node, which runs resources but has no vote and no copy of the CIB.
 
-It stands where the messaging layer and the controller stand on a member. Members come to it over links
-(`crmd.remote_messages`), and one of them is its owner.
+It takes the place of a member's heartbeat daemon and controller. Members connect to it over TLS
+(`crmd.remote_messages`), and it accepts requests from one of them, its owner.
 
-- the core: `machine` over `events`, with `ownership` (who may be the owner) and `lease`
-- the shell: `daemon`, with `listener` (the port), `executor_process`, `lease_file`, `tool_relay` (`crmd.socket`), and
-  `brought_secrets` over `secret_needs`
+`remoted.machine` is the pure core, with the rules in `remoted.ownership` and `remoted.lease`. `remoted.daemon` is the
+I/O shell.
 """

@@ -1,4 +1,4 @@
-"""`pacekeeper-remoted`: the daemon of a machine that only runs services. Directories come from the environment."""
+"""Entry point of `pacekeeper-remoted`, the remote node daemon. Its directories come from the environment."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PORT_VARIABLE = "PCMK_remote_port"
 
 
 def main(argv: list[str] | None = None) -> int:
-    """Run until SIGTERM; the exit code."""
+    """Run the daemon until SIGTERM and return its exit code."""
     parser = argparse.ArgumentParser(
         prog="pacekeeper-remoted",
         description="Run the services that a cluster puts on this machine. On SIGTERM they are moved away first.",

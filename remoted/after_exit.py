@@ -1,4 +1,6 @@
-"""`pacekeeper-remoted --after-exit`, the unit's ExecStopPost: enforces a lease that no daemon will take over."""
+"""`pacekeeper-remoted --after-exit`, the unit's ExecStopPost: stop the resources if no daemon will enforce
+the lease.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Values that are kept in files of the members, on a machine: below the run directory, while they are needed."""
+"""Store secrets received from a member in the remote node's run directory for as long as they are needed."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from remoted.secret_needs import SecretNeeds
 
 
 class BroughtSecrets:
-    """Owns that directory. Values that came for an order which is not carried out are never written."""
+    """Manages the files of received secrets. Secrets for a request that is not executed are never written."""
 
     def __init__(self, directories: NodeDirectories, note: Callable[[Note], None]) -> None:
         self._directories = directories
@@ -25,11 +25,11 @@ class BroughtSecrets:
         self._last = Secrets("", {})
 
     def brought(self, secrets: Secrets) -> None:
-        """The next order of the owner needs these."""
+        """Hold the secrets for the owner's next action request."""
         self._last = secrets
 
     def ordering(self, message: ControllerToExecutor) -> None:
-        """The executor is about to be told something."""
+        """Write or remove secrets as required before a message is sent to the executor."""
         if isinstance(message, Cancel):
             self._needs.cancelled(message)
             self._sweep()
@@ -40,13 +40,13 @@ class BroughtSecrets:
                 self._write(secrets)
 
     def reported(self, message: ExecutorToController) -> None:
-        """The executor has said something."""
+        """Remove the secrets that are no longer needed after an operation has finished."""
         if isinstance(message, Finished) and self._written:
             self._needs.finished(message)
             self._sweep()
 
     def clear(self) -> None:
-        """No executor is there. What one has left running has its values beside its record."""
+        """Remove all secrets while no executor runs. The executor keeps its own copy for resources left running."""
         self._needs, self._written = SecretNeeds(), set()
         shutil.rmtree(self._directories.run / BROUGHT, ignore_errors=True)
 

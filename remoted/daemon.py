@@ -1,4 +1,4 @@
-"""The shell of a remote machine: its port, its executor, its tools and the clock around the core."""
+"""The I/O shell of a remote node, which connects its core to the network, the executor, local tools and timers."""
 
 from __future__ import annotations
 
@@ -60,14 +60,14 @@ LOG = "remoted.log"
 LOCK = "remoted.lock"
 CLOSE_S = 1.0
 FIRST_WORD_S = 10.0
-"""A link that is not the owner's by then is ended."""
+"""The time after which a connection is closed unless it belongs to the owner."""
 
 
 class RemoteDaemon:
-    """Hands events to the core one by one, and performs what comes back."""
+    """Passes events to the remote node's core one at a time, and performs the resulting effects."""
 
     def __init__(self, directories: NodeDirectories, log: NoteLog, context: ssl.SSLContext, systemd: str) -> None:
-        """`systemd`: where that is told how things stand, if anywhere."""
+        """`systemd` is the address of systemd's notification socket, or an empty string."""
         self._directories = directories
         self._log = log
         self._systemd = systemd
@@ -90,7 +90,7 @@ class RemoteDaemon:
         self._defect: asyncio.Future[int] = self._loop.create_future()
 
     async def serve(self, bound: socket.socket) -> int:
-        """Run until the software is stopped; the exit code."""
+        """Run until the daemon is stopped, and return the exit code."""
         self._loop.set_exception_handler(self._loop_failed)
         self._loop.add_signal_handler(signal.SIGHUP, self._reopen_logs)
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -119,7 +119,7 @@ class RemoteDaemon:
             await asyncio.wait(others, timeout=CLOSE_S)
 
     def _post(self, event: Event) -> None:
-        """Handled at once, so that nothing that comes over a link overtakes it."""
+        """Handle an event immediately, so that no message from a connection can overtake it."""
         self._events.append(event)
         if len(self._events) > 1:
             return
@@ -154,7 +154,7 @@ class RemoteDaemon:
             case LeaseChanged(lease):
                 self._lease_changed(lease)
             case EmptyExecutor():
-                self._relay.give_up()  # others count on the time of these stops, which no agent may spend waiting
+                self._relay.give_up()  # the cluster relies on prompt stops, so agents must not wait for an owner
                 self._executor.empty(effect)
             case ToExecutor(message):
                 self._secrets.ordering(message)
@@ -247,7 +247,7 @@ class RemoteDaemon:
             self._broken(context.get("exception") or RuntimeError(context["message"]))
 
     def _broken(self, error: BaseException) -> None:
-        """The executor sees this process end, and stops everything."""
+        """Exit after an internal error. The executor detects the exit and stops all resources."""
         lines = "".join(traceback.format_exception(error))
         self._log.note(Note("critical", "defect", f"the daemon ends because of a defect: {error!r}\n{lines}"))
         if not self._defect.done():
@@ -255,7 +255,7 @@ class RemoteDaemon:
 
 
 def run(directories: NodeDirectories, port: int) -> int:
-    """Run the daemon of the machine whose directories these are; the exit code."""
+    """Run the remote node daemon and return its exit code."""
     follow_rotation()
     try:
         context = machine_context(directories.config)

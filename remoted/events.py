@@ -1,6 +1,6 @@
-"""What the core of a remote machine is told (events) and what it asks its shell for (effects).
+"""The events and effects of a remote node's core.
 
-A link is known by a number that the shell gives to each, once, when a member has shown its certificate.
+A link is an authenticated TLS connection from a member. The I/O shell gives each one a unique number.
 """
 
 from __future__ import annotations
@@ -15,34 +15,34 @@ from remoted.lease import Lease
 
 
 class FromMember(msgspec.Struct, frozen=True, tag=True):
-    """A message on a link."""
+    """A message arrived from a cluster member."""
 
     link: int
     message: MemberToMachine
 
 
 class MemberGone(msgspec.Struct, frozen=True, tag=True):
-    """A link has ended."""
+    """A member's connection has closed."""
 
     link: int
 
 
 class LifeBegan(msgspec.Struct, frozen=True, tag=True):
-    """An executor is being started that will be told this generation, and so knows no history.
+    """A new incarnation has begun, whose executor starts with no operation history.
 
-    It comes first, and after the end of each executor that was told to stop everything. One that died is started again
-    in the same life. No two lives of a machine have the same number.
+    This is the first event, and it recurs after each executor that was told to stop all resources. A crashed executor
+    is restarted within the same incarnation. Incarnation numbers are never reused.
     """
 
     life: int
 
 
 class StopAsked(msgspec.Struct, frozen=True, tag=True):
-    """The software is to end: SIGTERM."""
+    """The daemon received SIGTERM and must shut down."""
 
 
 class SelfStopFinished(msgspec.Struct, frozen=True, tag=True):
-    """The executor has carried out `EmptyExecutor` and exited."""
+    """The executor has run the stops of all resources and exited."""
 
 
 Event = (
@@ -59,27 +59,30 @@ Event = (
 
 
 class ToMember(msgspec.Struct, frozen=True, tag=True):
-    """Send on a link."""
+    """Send a message to a cluster member."""
 
     link: int
     message: MachineToMember
 
 
 class EndLink(msgspec.Struct, frozen=True, tag=True):
-    """Close a link, after what was sent on it."""
+    """Close a member's connection after sending any queued messages."""
 
     link: int
 
 
 class OwnerChanged(msgspec.Struct, frozen=True, tag=True):
-    """Tools reach the cluster by this link from now on, and it calls the machine so; 0: by none."""
+    """Route tool requests through this connection, or through none if `link` is 0.
+
+    `node` is this node's cluster name.
+    """
 
     link: int
     node: str
 
 
 class EmptyExecutor(msgspec.Struct, frozen=True, tag=True):
-    """Give the executor `StopEverything`. When it has ended another life begins, or with `ends` the daemon ends."""
+    """Make the executor stop all resources and exit. A new incarnation then begins, or with `ends` the daemon exits."""
 
     reason: str
     leave: tuple[str, ...] = ()
@@ -95,5 +98,7 @@ class LeaseChanged(msgspec.Struct, frozen=True, tag=True):
 Effect = ToMember | LeaseChanged | EndLink | OwnerChanged | EmptyExecutor | ToExecutor | SetTimer | CancelTimer | Note
 
 VIEW = 1
-"""The view that the executor is told, always. Who may order is decided before it, by ownership: the numbers of views
-of two halves of a cluster can't be compared."""
+"""The constant view number given to the executor.
+
+Ownership decides which member may send requests, because view numbers from different partitions cannot be compared.
+"""

@@ -1,4 +1,4 @@
-"""The executor of a remote machine, to which this daemon is both supervisor and controller."""
+"""Run a remote node's executor, for which this daemon acts as both supervisor and controller."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ from remoted.events import VIEW, EmptyExecutor, Event, LifeBegan, SelfStopFinish
 from remoted.hang_watch import ANSWER, HangWatch
 
 CONTROLLER = "crmd"
-"""The executor takes orders from the client of this name."""
+"""The client name from which the executor accepts action requests."""
 FIRST_PAUSE_S = 0.05
 LONGEST_PAUSE_S = 5.0
-"""Before one that has died is started again; one that lived for longer had no fault that comes back at once."""
+"""The maximum restart delay. The backoff is reset if the executor ran for longer than this."""
 _ENDS = {"exit code 0": exit_codes.OK, "exit code 1": exit_codes.ERROR}
-"""How one ends that was told to stop everything: all is stopped, or a stop has failed."""
+"""The exit statuses of an executor that was told to stop all resources: success, or a failed stop."""
 
 
 def kill_orphaned_executor(directories: NodeDirectories) -> None:
@@ -48,12 +48,12 @@ def kill_orphaned_executor(directories: NodeDirectories) -> None:
 
 
 class ExecutorProcess:
-    """Invariant: the core has heard of the end of one executor before anything of the next."""
+    """Starts and restarts the executor. The core always learns of an exit before any event from the next executor."""
 
     def __init__(
         self, directories: NodeDirectories, output: Path, post: Callable[[Event], None], note: Callable[[Note], None]
     ) -> None:
-        """`output`: the log file."""
+        """`output` is the executor's log file."""
         self._directories = directories
         self._post = post
         self._note = note
@@ -70,7 +70,7 @@ class ExecutorProcess:
         self._talking = asyncio.Lock()
 
     async def run(self) -> int:
-        """Keep one running until it was emptied for the end of the daemon; the exit code."""
+        """Keep an executor running until it has stopped for the daemon's shutdown. Return the exit code."""
         async with await unix.serve(self._directories.heartbeat_socket, self._attached):
             while True:
                 self._life = max(self._life + 1, time.time_ns() // 1_000_000)
@@ -82,24 +82,27 @@ class ExecutorProcess:
                     return code
 
     def send(self, message: ControllerToExecutor) -> None:
-        """Dropped while there is none: the core has heard of that."""
+        """Send a message to the executor.
+
+        If none is connected, drop it; the core already knows of the disconnection.
+        """
         if self._client is not None:
             self._client.send(Hello(CONTROLLER, message.generation) if isinstance(message, Hello) else message)
 
     def empty(self, order: EmptyExecutor) -> None:
-        """Have it stop everything and end; one that is not there now is told when it comes."""
+        """Instruct the executor to stop all resources and exit, now or as soon as it connects."""
         self._emptying = order
         self._tell_to_stop()
         if not self._pid:
             kill_orphaned_executor(self._directories)
 
     def stop_at(self, at: int) -> None:
-        """Set the time at which the executor stops all resources without an order, or 0 for never."""
+        """Set the time at which the executor stops all resources on its own, or 0 for never."""
         self._stop_at = at
         self._send_view()
 
     def reopen_logs(self) -> None:
-        """The log file was renamed."""
+        """Signal the executor to reopen its log file."""
         self._children.reopen_logs()
 
     async def _live(self) -> int:
@@ -127,7 +130,7 @@ class ExecutorProcess:
             self._exits.put_nowait(event.status)
 
     async def _kill_when_it_hangs(self, pid: int) -> None:
-        """What it runs survives it, and the next one goes on."""
+        """Kill the executor if it hangs. Its resources keep running, and the next executor takes them over."""
         await self._watch.until_it_hangs(self.send)
         self._note(Note("error", "process.hangs", "lrmd does not answer; it is killed and started again"))
         self._children.kill(pid)
@@ -136,7 +139,10 @@ class ExecutorProcess:
         self._note(Note(note.level, note.event, note.text.replace("heartbeat", "pacekeeper-remoted"), note.fields))
 
     async def _attached(self, connection: unix.Connection) -> None:
-        """Only the child of this process is listened to: an earlier daemon's stops what it has, and ends."""
+        """Accept a connection only from this daemon's own executor.
+
+        A previous daemon's stops its resources and exits.
+        """
         if not may(connection.who, Deed.BE_DAEMON) or not self._pid or connection.peer.pid != self._pid:
             return
         if await connection.receive() != msgspec.msgpack.encode(Attach("lrmd", self._pid)):

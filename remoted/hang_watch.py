@@ -1,4 +1,4 @@
-"""Notices an executor that hangs: its monitors have ended unseen, and it would not stop anything when a lease ends."""
+"""Detect a hung executor, which would neither monitor resources nor stop them when the lease expires."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from ipc.patience import Patience
 from lrmd.messages import Agents, ListAgents
 
 QUESTION = ListAgents(0, standard="none")
-"""It is answered in every state, by the event loop, and costs nothing. The core's requests have other numbers."""
+"""A cheap request that the executor's event loop answers in every state. The core never uses request number 0."""
 ANSWER = Agents(0, ())
 
 
 class HangWatch:
-    """For one process. Its limits are those of a member's controller, and count the chances that it had to run."""
+    """Watches one executor process, with the same pause-aware timeouts as a member's controller."""
 
     def __init__(self, pid: int) -> None:
         self._pid = pid
@@ -25,11 +25,11 @@ class HangWatch:
         self._heard = False
 
     def heard(self) -> None:
-        """It has said something."""
+        """Record that the executor has sent a message."""
         self._heard = True
 
     async def until_it_hangs(self, ask: Callable[[ListAgents], None]) -> None:
-        """`ask` passes a question on, if the executor is connected."""
+        """Poll the executor through `ask`, and return once it has stopped responding."""
         step, starved = self._patience.step(boottime_ms()), starved_ms(self._pid)
         while True:
             ask(QUESTION)

@@ -27,7 +27,7 @@ class LeaseState(Enum):
     """What the cluster expects the node to do when contact is lost."""
 
     NONE = "none"
-    """Nothing: fencing protects the resources, or the node is not in use."""
+    """No action is required, because fencing protects the resources or the node is not in use."""
     HELD = "held"
     """Stop all resources at `Lease.ends_at`."""
     SUSPENDED = "suspended"
@@ -63,7 +63,10 @@ class Lease(msgspec.Struct, frozen=True):
         return self.state is LeaseState.REVOKED or (self.is_held and now >= self.ends_at)
 
     def after_beat(self, beat: Beat, now: int, *, is_fresh: bool) -> Lease:
-        """Return the lease after a beat. Only a fresh beat of a member that may run resources extends a lease."""
+        """Return the lease after the owner's heartbeat.
+
+        Only a fresh one from a member that may run resources extends it.
+        """
         if self.state is LeaseState.REVOKED:
             return self
         if not beat.lease_ms:

@@ -1,4 +1,4 @@
-"""The port of a remote machine. Whoever has shown no member's certificate gets little, and keeps no member out."""
+"""The TLS listener of a remote node. Unauthenticated clients get limited resources and cannot lock out members."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from ipc.note import Note
 Heard = MemberToMachine | ToolBytes | Secrets | Trust | Inspect
 
 HANDSHAKES_MAX = 128
-"""At the same time; beyond, the oldest of the address that has most is ended."""
+"""The maximum number of concurrent handshakes. Beyond it, the oldest one from the busiest address is dropped."""
 HANDSHAKE_S = 10.0
 SHORTAGE_S = 0.1
 
@@ -35,20 +35,20 @@ def bind(port: int) -> socket.socket:
 
 
 class MemberListener:
-    """Owns the handshakes; `linked` is given each link to a member, which has not begun."""
+    """Performs TLS handshakes, and passes each authenticated connection to `linked` before any message is read."""
 
     def __init__(
         self, context: ssl.SSLContext, linked: Callable[[LinkStream[Heard]], None], note: Callable[[Note], None]
     ) -> None:
         self.context = context
-        """Another one counts for the links that are made afterwards."""
+        """The TLS context. Replacing it affects only new connections."""
         self._linked = linked
         self._notes = CountedNotes(note)
         self._handshakes: dict[asyncio.Task[None], str] = {}
-        """With the address of each, oldest first."""
+        """The pending handshakes with their client addresses, oldest first."""
 
     async def run(self, bound: socket.socket) -> None:
-        """Take connections until cancelled."""
+        """Accept connections until cancelled."""
         while True:
             try:
                 connection, (address, *_) = await asyncio.get_running_loop().sock_accept(bound)
@@ -60,7 +60,7 @@ class MemberListener:
             task = asyncio.create_task(self._shake_hands(connection, address))
             self._handshakes[task] = address
             task.add_done_callback(lambda done: self._handshakes.pop(done, None))
-            await asyncio.sleep(0)  # links that stand have their turn
+            await asyncio.sleep(0)  # let established connections run
 
     def _make_room(self) -> None:
         ((most, _),) = Counter(self._handshakes.values()).most_common(1)

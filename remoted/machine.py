@@ -1,6 +1,7 @@
-"""The core of a remote machine: one owner at a time, a join before any order, and a lease where nothing fences.
+"""The pure core of a remote node.
 
-Orders and results are dealt with by the very parts that a member has for its own executor.
+It accepts one owner at a time, requires a join before any action request, and enforces a lease if fencing is disabled.
+Requests and results are handled by the same code that a member uses for its local executor.
 """
 
 from __future__ import annotations
@@ -52,9 +53,9 @@ LEASE_TIMER = "lease"
 STOP_TIMER = "stop"
 RESEND_MS = 2000
 STOP_ALONE_MS = 10_000
-"""How long a machine that is to stop waits for an owner, before it stops its resources itself."""
+"""How long a stopping node waits for an owner before it stops its resources itself."""
 STOP_OWNED_MS = 20 * 60_000
-"""How long it waits for the cluster to move them away."""
+"""How long a stopping node waits for the cluster to move its resources away."""
 BACKLOG_MS = 500
 """How long after a silence the messages of the owner count as delayed."""
 _STAMP = OrderStamp(VIEW, 0, "the owner", 0)
@@ -70,13 +71,13 @@ class _Owner:
     backlog_until: int = 0
     """Beats before this time may have waited in a buffer, and do not prove that the owner is still there."""
     joined: bool = False
-    """It was told the newest state."""
+    """Whether the owner has been sent the latest state."""
     knows_lease: bool = False
-    """It was told since then that the machine has one."""
+    """Whether the owner has been notified of the lease since the last join."""
 
 
 class RemoteMachine:
-    """Takes events, returns effects; see `events` for both."""
+    """The state machine of a remote node. `remoted.events` defines its events and effects."""
 
     def __init__(self, lease: Lease = NO_LEASE) -> None:
         """`lease` is the last lease that an earlier daemon saved since the machine booted."""
@@ -87,20 +88,20 @@ class RemoteMachine:
         self._owner: _Owner | None = None
         self._life = 0
         self._number = 0
-        """That of the newest state, which may not be told yet."""
+        """The number of the latest state report, which may not have been sent yet."""
         self._tables_owed = 0
         self._lease = lease
         self._stopping = False
         self._emptying = ""
-        """Why the executor stops everything."""
+        """The reason why the executor is stopping all resources, or an empty string."""
 
     @property
     def owner(self) -> str:
-        """The member that owns it; empty: none does."""
+        """The name of the member that owns this node, or an empty string."""
         return self._owner.standing.member if self._owner is not None else ""
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
-        """Take one event; the effects are to be performed in their order."""
+        """Handle one event and return the effects to perform, in order."""
         self._now = now
         self._enforce_lease()
         match event:
@@ -121,7 +122,7 @@ class RemoteMachine:
             case StopAsked():
                 self._stop_asked()
             case ExecutorConnected():
-                # The first table comes before the results that nobody has acknowledged, so a second one is told.
+                # The first resource table arrives before any unacknowledged results, so request a second one to report.
                 self._node.executor_connected()
                 self._tables_owed = 1
                 self._ask_for_state()
@@ -150,7 +151,7 @@ class RemoteMachine:
     def _heard(self, event: FromMember) -> None:
         owner, message = self._owner, event.message
         if self._stopping and self._emptying:
-            self._out.append(EndLink(event.link))  # as a moment later, when the software has ended
+            self._out.append(EndLink(event.link))  # behave as if the daemon had already exited
         elif isinstance(message, Knock):
             self._out += [ToMember(event.link, Here()), EndLink(event.link)]
         elif isinstance(message, Claim):
@@ -194,7 +195,7 @@ class RemoteMachine:
         self._out += [ToMember(link, Owned(reason)), EndLink(link)]
 
     def _disown(self, reason: str) -> None:
-        """`reason` is told to the owner, if there is one."""
+        """Disconnect the current owner, if any, and send it `reason` unless that is empty."""
         owner, self._owner = self._owner, None
         if owner is None:
             return
@@ -215,7 +216,10 @@ class RemoteMachine:
             self._end(leave_running=True)
 
     def _ordered(self, order: ToMachine, *, current: bool) -> None:
-        """The DC takes what it ordered before the newest state for failed, as soon as it hears that."""
+        """Handle a request from the DC.
+
+        Drop action requests that predate the latest join, which the DC treats as failed.
+        """
         if isinstance(order, Recorded):
             if current:
                 self._node.recorder.recorded(order.keys)
@@ -271,7 +275,7 @@ class RemoteMachine:
         self._tell(RemoteState(self._life, self._number, table, unrecorded, in_flight, self._stopping))
 
     def _tell(self, message: MachineToMember) -> None:
-        """What is not told because there is no join is a part of the next one."""
+        """Send a message to the owner if it has joined. Otherwise the next join reports the same information."""
         if self._owner is not None and self._owner.joined:
             self._out.append(ToMember(self._owner.link, message))
 

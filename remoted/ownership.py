@@ -1,4 +1,4 @@
-"""Who may be the owner of a remote machine, while it has one that is heard (docs/design/membership.md)."""
+"""The rules for taking a remote node over from an owner that is still connected (docs/design/membership.md)."""
 
 from __future__ import annotations
 
@@ -6,14 +6,14 @@ from crmd.remote_messages import Claim, Rank, Standing
 
 
 def prevails(claim: Claim, owner: Standing) -> bool:
-    """Whether a claim takes the machine from an owner that is heard."""
+    """Return whether a member's claim to a remote node overrides its current, connected owner."""
     other = claim.standing
     if other.member == owner.member:
         return True
     if claim.resumes:
-        return False  # some DC has given the machine away since
+        return False  # a DC has since assigned the node to another member
     if owner.member in claim.members and other.view >= owner.view:
-        return True  # they have one DC, which moves the connection
+        return True  # both have the same DC, which is moving the connection
     if other.rank is owner.rank is Rank.MAJORITY:
         return other.view > owner.view
     return other.rank > owner.rank

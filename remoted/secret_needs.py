@@ -1,4 +1,4 @@
-"""For how long a machine needs values that members have sent (pure): while something may run with them."""
+"""Track which secrets a remote node must keep: those of active resources and pending operations (pure)."""
 
 from __future__ import annotations
 
@@ -10,36 +10,36 @@ from lrmd.messages import Cancel, Finished, OcfExit, Operation
 @dataclass(slots=True)
 class _Need:
     whose: str
-    """The resource under whose name the values are kept; instances of a clone have the same."""
+    """The resource name under which the secrets are stored. Instances of a clone share it."""
     ordered: dict[tuple[str, int], str] = field(default_factory=dict)
-    """The transition keys of operations that are to come or recur, by action and interval."""
+    """The transition keys of pending and recurring operations, by action and interval."""
     may_be_active: bool = False
 
 
 class SecretNeeds:
-    """Follows the orders that have such values, and their results."""
+    """Tracks the operations that use secrets, and their results."""
 
     def __init__(self) -> None:
         self._needs: dict[str, _Need] = {}
 
     def needed(self) -> set[str]:
-        """The resources whose values have to be there."""
+        """Return the resources whose secrets must be kept."""
         return {need.whose for need in self._needs.values()}
 
     def ordered(self, operation: Operation) -> None:
-        """The executor is given an operation that has such values."""
+        """Record that an operation that uses secrets was sent to the executor."""
         need = self._needs.setdefault(operation.resource, _Need(""))
         need.whose = operation.secrets_of or operation.resource
         need.ordered[operation.action, operation.interval_ms] = operation.transition_key
 
     def cancelled(self, order: Cancel) -> None:
-        """An operation does not recur any more."""
+        """Record that a recurring operation was cancelled."""
         if (need := self._needs.get(order.resource)) is not None:
             need.ordered.pop((order.action, order.interval_ms), None)
             self._drop_if_over(order.resource)
 
     def finished(self, result: Finished) -> None:
-        """An operation has ended. One that is told again may be older than an order that waits."""
+        """Record an operation's result. A resent result may be older than a pending request for the same action."""
         operation = result.operation
         need, key = self._needs.get(operation.resource), (operation.action, operation.interval_ms)
         if need is None or operation.interval_ms:
@@ -47,7 +47,7 @@ class SecretNeeds:
         stopped = operation.action == "stop" and result.answered(OcfExit.OK)
         if need.ordered.get(key) == operation.transition_key:
             del need.ordered[key]
-        elif not (stopped and result.request):  # its own parameters may have had none
+        elif not (stopped and result.request):  # a stop without secret parameters is not tracked, but still counts
             return
         if stopped:
             need.ordered = {each: told for each, told in need.ordered.items() if not each[1]}

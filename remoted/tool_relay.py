@@ -1,6 +1,7 @@
-"""`crmd.socket` of a remote machine: what tools ask goes to the owner, which decides what they may do.
+"""Serve `crmd.socket` on a remote node by forwarding tool requests to the owner, which authorises them.
 
-A change of owner is to fail no agent, so requests wait for the next one, and those without an answer are asked again.
+A change of owner must not make an agent fail. Requests therefore wait for the next owner, and unanswered ones are
+resent.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from ipc import exit_codes, unix
 from ipc.permissions import Deed, may, those_who_may
 
 HOLD_S = 15.0
-"""For so long after the loss of an owner the next one is waited for."""
+"""How long requests wait for a new owner after the previous one was lost."""
 
 
 @dataclass(slots=True)
@@ -27,24 +28,24 @@ class _Tool:
     connection: unix.Connection
     unanswered: dict[int, ClientRequest] = field(default_factory=dict)
     watches: bool = False
-    """The present owner has its subscription, which no other can go on with."""
+    """Whether the tool has a subscription with the current owner. A subscription cannot move to another owner."""
     origin: FromBundle | None = None
-    """Each owner is told it first."""
+    """The bundle that the tool acts for, which is sent to each owner before any request."""
 
 
 class ToolRelay:
-    """Invariant: while there is an owner, it was sent each request that has no answer."""
+    """Forwards tool requests, and ensures that the current owner has been sent every unanswered one."""
 
     def __init__(self) -> None:
         self._tools: dict[int, _Tool] = {}
         self._channels = itertools.count(1)
         self._room = asyncio.Semaphore(CHANNELS_MAX // 2)
-        """The owner counts a tool a little longer than it is here."""
+        """Limits tools to half of the owner's channels, because the owner frees a channel with some delay."""
         self._owner: Callable[[ToolBytes], None] | None = None
         self._holding: asyncio.TimerHandle | None = None
 
     def owner_changed(self, owner: Callable[[ToolBytes], None] | None) -> None:
-        """Requests go this way from now on; None: there is none."""
+        """Resend pending requests to a new owner, or hold them if `owner` is None."""
         if self._owner is not None:
             for tool in self._tools.values():
                 self._owner_lost(tool)
@@ -57,7 +58,7 @@ class ToolRelay:
                 self._pass_on(channel, tool, request)
 
     def give_up(self) -> None:
-        """No owner will come soon."""
+        """Stop waiting for an owner, and fail all pending requests."""
         if self._holding is not None:
             self._holding.cancel()
         self._holding = None
@@ -66,7 +67,7 @@ class ToolRelay:
                 _fail(tool, number, exit_codes.DISCONNECT, _NO_OWNER)
 
     def answered(self, said: ToolBytes) -> None:
-        """The owner says something to a tool."""
+        """Forward a message from the owner to a tool."""
         tool = self._tools.get(said.channel)
         if tool is not None and said.payload:
             tool.unanswered.pop(number_of(said.payload), None)
@@ -75,7 +76,7 @@ class ToolRelay:
             tool.connection.close()
 
     async def serve(self, connection: unix.Connection) -> None:
-        """One tool, until it is gone."""
+        """Serve one tool until it disconnects."""
         if not await _is_permitted(connection):
             connection.take_at_most(REQUEST_BYTES_MAX)
             text = f"on a remote node only {those_who_may(Deed.ACT_FOR)} may ask the cluster"

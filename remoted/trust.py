@@ -1,4 +1,4 @@
-"""Whose certificates this machine takes for those of members, and how a member changes that."""
+"""Update the certificate authorities with which a remote node verifies cluster members."""
 
 from __future__ import annotations
 
@@ -11,11 +11,14 @@ from crmd.remote_messages import Trust
 from ipc.whole_files import replace_file
 
 BYTES_MAX = 256 * 1024
-"""Each change that was broken off leaves one certificate, of 600 bytes, until the next one is finished."""
+"""The size limit of the CA file. Each interrupted rotation leaves a 600-byte certificate until one completes."""
 
 
 def change_trust(config: Path, order: Trust) -> ssl.SSLContext:
-    """What to answer with from now on. Raises ValueError, with nothing changed, OSError, UnusableFile."""
+    """Add or replace the trusted certificate authority, and return the new TLS context.
+
+    Raises ValueError for invalid input, without changing anything. May also raise OSError or UnusableFile.
+    """
     file = config / DIRECTORY / CA
     authorities = order.authority.encode() + (b"" if order.alone else b"\n" + file.read_bytes())
     if len(authorities) > BYTES_MAX:

@@ -1,20 +1,13 @@
-"""Fencing: making sure that a lost node is really down.
+"""Fencing, which ensures that a lost node is down before its resources start elsewhere.
 
-- `device`: a fencing device as the configuration describes it, and the topology of levels
-- `hosts`: which nodes a device can fence, and under which names it knows them
-- `metadata`: what a fence agent says of itself
-- `messages`: records of the history and what fencers of different nodes tell each other
-- `events`: what a fencer is told and what it asks for
-- `topology`: which levels mean a node
-- `plan`: the steps that fence a target with the devices at hand
-- `device_registry`: the devices at hand and what is known of their agents
-- `runs`: the agents that are running
-- `inquiry`: which devices reach a target
-- `attempt`: one way to fence it, step by step
-- `own_resets`: nodes that reset themselves, and when they have
-- `job`: one target that is being fenced
-- `history`: the records that all nodes share
-- `fencer`: the core, `Fencer.handle(event, now) -> list[Effect]`
+`stonith.fencer` is the pure core, and `stonith.events` defines its events and effects. A request passes through:
 
-The messages, timeouts and the safety argument are in docs/design/fencing.md.
+- `stonith.job`: the state of one target's fencing
+- `stonith.inquiry`: finding the devices that can fence the target
+- `stonith.topology`, `stonith.plan`: ordering the devices into alternatives
+- `stonith.attempt`, `stonith.runs`: running the agents of one alternative
+- `stonith.own_resets`: waiting for the target's watchdog as a last resort
+- `stonith.history`: sharing the result with all nodes
+
+docs/design/fencing.md describes the protocol, the timeouts and the safety argument.
 """

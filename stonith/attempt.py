@@ -1,54 +1,55 @@
-"""One way to fence a target that is being tried: its steps, one after the other."""
+"""Track the steps and retries of one attempt to fence a node with a set of devices."""
 
 from stonith.plan import Alternative, DeviceStep
 
 
 class FencingAttempt:
-    """Owns the steps that are left, the one that is going on at the front.
+    """The remaining steps of a fencing attempt, with the current step first.
 
-    Safety: a step leaves the list by a success only, or where it may fail: then all devices have confirmed that the
-    target is off, and that it does not come back is safe. So the target is fenced when none is left.
+    A step is removed only if it succeeds or is optional. Optional steps power the target on after all devices have
+    confirmed that it is off. The target is therefore fenced once no step remains.
     """
 
     def __init__(self, alternative: Alternative, timeout_ms: int) -> None:
-        """`timeout_ms`: for each step, where its device has no time limit of its own."""
+        """`timeout_ms` applies to each step whose device has no timeout of its own."""
         assert alternative, "nothing to do would count as a success"
         self.devices = tuple(dict.fromkeys(step.device.id for step in alternative))
         self._steps = list(alternative)
         self._timeout_ms = timeout_ms
         self.tries = 0
-        """Of the step that is going on, the present one included."""
+        """The number of tries of the current step, including the one in progress."""
         self.left_ms = 0
-        """How long agents may still run for the step; what they wait for their device does not count."""
+        """The time left for the current step. Waiting for a busy device does not use it up."""
         self._begin()
 
     @property
     def step(self) -> DeviceStep | None:
-        """What is to be done now; None when all is done."""
+        """The current step, or None if all steps are done."""
         return self._steps[0] if self._steps else None
 
     @property
     def is_decisive(self) -> bool:
-        """Whether the step that is going on is the last one that has to succeed: the target may run until then."""
+        """Whether the current step is the last mandatory one. The target may keep running until this step."""
         return sum(not step.may_fail for step in self._steps) == 1 and not self._steps[0].may_fail
 
     @property
     def is_patient(self) -> bool:
-        """Whether the device may take all the time that is left, instead of what its agent would wait by itself.
+        """Whether the agent should wait for the device for all the remaining time instead of using its own timeout.
 
-        Only in the last of several tries: an agent that stops waiting for a broken machine to come on has succeeded.
-        A message of sbd takes its whole time anew with each try, and switches nothing on.
+        This applies only to the last of several tries, because an agent that times out waiting for a broken machine to
+        power on still reports success. It always applies to SBD, which powers nothing on and needs its full delay on
+        each try.
         """
         step = self._steps[0]
         return self.tries >= max(2, step.device.attempts(step.action)) or step.device.agent == "fence_sbd"
 
     def succeeded(self) -> None:
-        """The agent said that the step is done."""
+        """Advance to the next step after the agent reported success."""
         del self._steps[0]
         self._begin()
 
     def failed(self, took_ms: int) -> bool:
-        """The step has failed; whether it may be tried once more."""
+        """Record a failed try and return whether the step may be retried."""
         step = self._steps[0]
         self.left_ms -= took_ms
         if self.tries >= step.device.attempts(step.action) or self.left_ms <= 0:
@@ -57,7 +58,7 @@ class FencingAttempt:
         return True
 
     def skip(self) -> bool:
-        """Go on without the step that has failed, if it may."""
+        """Skip the failed step if it is optional, and return whether it was skipped."""
         if not self._steps[0].may_fail:
             return False
         self.succeeded()

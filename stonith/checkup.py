@@ -1,7 +1,7 @@
-"""One look at all fencing devices from this node: each is asked whether it is there, and for every node that it reaches
-for that node's state. Nothing is switched.
+"""Test all fence devices from this node without fencing anything.
 
-Devices are asked at the same time, and each of them one thing after the other: most take one session only.
+Each device gets a `monitor` call and a `status` call for every node that it can fence. Devices are tested in parallel,
+but each gets one call at a time, because most support only one session.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from stonith.metadata import MetadataError
 from stonith.runs import describe_end
 
 OFF = 2
-"""The exit code by which an agent says that a node is off."""
+"""The exit code with which a fence agent reports that a node is off."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +37,7 @@ class _Reply:
 
     @property
     def problem(self) -> str:
-        """Why it is no good answer."""
+        """A description of why the agent call failed."""
         if self.exit_code is None:
             return self.errors.strip() or "no answer in time"
         return describe_end(self.exit_code, self.errors or self.output)
@@ -48,7 +48,7 @@ _Talk = Generator[_Question, _Reply, None]
 
 @dataclass(slots=True)
 class _Open:
-    """What a device was asked and has not answered."""
+    """A pending call to a device."""
 
     device: Device
     talk: _Talk
@@ -56,41 +56,41 @@ class _Open:
 
 
 class Checkup:
-    """Owns what is still to be asked, and what the devices have answered."""
+    """A running test of all fence devices, with its pending calls and results."""
 
     def __init__(self, configured: DevicesChanged, me: str, nodes: Iterable[str], members: Iterable[str]) -> None:
-        """`nodes` are those that may have to be fenced, `members` those that are certainly up."""
+        """`nodes` are the possible fencing targets, and `members` are the nodes known to be up."""
         self._registry = DeviceRegistry()
         self._registry.configure(configured)
         self._me = me
         self._nodes = tuple(node for node in nodes if not is_same_node(node, me))
-        """No node fences itself, so that it reaches itself does not count."""
+        """The targets to test. The local node is excluded because a node never fences itself with a device."""
         self._members = tuple(members)
         self._open: dict[int, _Open] = {}
         self._last = 0
         self.answers: dict[tuple[str, str], DeviceAnswer] = {}
-        """By device and node, as in `DeviceAnswer`."""
+        """The results by device and target node."""
 
     def begin(self, now: Milliseconds) -> list[RunAgent]:
-        """The first question to each device."""
+        """Return the first agent call for each device."""
         return [
             order for device in self._registry.devices for order in self._go_on(device, self._ask(device), None, now)
         ]
 
     def ran(self, event: AgentRan, now: Milliseconds) -> list[RunAgent]:
-        """A device has answered; the next question to it."""
+        """Process an agent's result and return the next call for its device."""
         asked = self._open.pop(event.run)
         reply = _Reply(event.exit_code, event.output, event.errors, now - asked.since)
         return self._go_on(asked.device, asked.talk, reply, now)
 
     @property
     def is_over(self) -> bool:
-        """Whether everything was asked and answered."""
+        """Whether all devices have been tested."""
         return not self._open
 
     @property
     def open_runs(self) -> tuple[int, ...]:
-        """The runs that are not over."""
+        """The numbers of the pending agent calls."""
         return tuple(self._open)
 
     def _go_on(self, device: Device, talk: _Talk, reply: _Reply | None, now: Milliseconds) -> list[RunAgent]:
@@ -109,7 +109,7 @@ class Checkup:
         self.answers[device.id, target] = DeviceAnswer(device.id, target, ok, text, took_ms)
 
     def _ask(self, device: Device) -> _Talk:
-        """All that one device is asked, one after the other."""
+        """Yield the calls that test one device, and record their results."""
         reply = yield _Question("metadata")
         try:
             self._registry.learn(device, reply.exit_code, reply.output)
@@ -121,7 +121,7 @@ class Checkup:
         is_there = reply.exit_code == 0
         self._tell(device, "", "answers" if is_there else reply.problem, reply.took_ms, ok=is_there)
         if reply.exit_code is None:
-            return  # who waits once more for each node learns no more
+            return  # querying each node would only time out again
         listed = None
         if self._registry.check(device) == "dynamic-list":
             listed = yield _Question("list")
@@ -138,7 +138,7 @@ class Checkup:
                 self._judge(device, node, reply)
 
     def _reaches(self, device: Device, node: str, listed: _Reply | None) -> bool | None:
-        """Whether the device can fence a node; None: its answer to `status` will tell."""
+        """Return whether the device can fence a node, or None if a `status` call must decide."""
         if listed is not None:
             return self._registry.reaches_by_list(device, node, listed.exit_code, listed.output)
         match self._registry.check(device):

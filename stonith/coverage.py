@@ -1,4 +1,4 @@
-"""What the answers of fencing devices mean together: which node nothing can fence, and which device is of no use."""
+"""Evaluate fence device test results to find nodes that cannot be fenced and devices that fence no node."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from stonith.messages import DeviceAnswer
 from stonith.topology import UnreadableLevel, levels_for
 
 Answers = Mapping[str, Iterable[DeviceAnswer]]
-"""By the member that asked."""
+"""Device test results, by the member that ran the test."""
 
 
 def out_of_reach(
     nodes: Iterable[str], levels: tuple[TopologyLevel, ...], answers: Answers, devices: Collection[Device] = ()
 ) -> list[str]:
-    """The nodes that no member can fence, as far as another member has asked: no node fences itself.
+    """Return the nodes that no other member can fence, among those that another member has tested.
 
     Any of `devices` that a member has not tested yet is judged by its configuration.
     """
@@ -33,7 +33,7 @@ def out_of_reach(
 def _suffices(
     node: str, levels: tuple[TopologyLevel, ...], told: Iterable[DeviceAnswer], devices: Collection[Device]
 ) -> bool:
-    """Whether what one member was answered is enough to fence a node from there."""
+    """Return whether one member's test results show that it can fence `node`."""
     good = {each.device for each in told if each.ok and each.target and is_same_node(each.target, node)}
     tested = {each.device for each in told}
     good |= {device.id for device in devices if device.id not in tested and may_fence(device, node)}
@@ -45,23 +45,26 @@ def _suffices(
 
 
 class DeviceTrouble(msgspec.Struct, frozen=True):
-    """Something that is wrong with a device, wherever it was noticed."""
+    """A problem with a fence device, and the members that observed it."""
 
     device: str
     target: str
-    """The node that it could not fence; empty: any."""
+    """The affected node, or an empty string if the whole device is affected."""
     members: tuple[str, ...]
     text: str
 
     @property
     def sentence(self) -> str:
-        """For people."""
+        """A one-line description of the problem."""
         what = f"fails for {self.target}" if self.target else "does not answer"
         return f"fencing device {self.device} {what} (asked on {', '.join(self.members)}): {self.text}"
 
 
 def troubles(answers: Answers, *, only_new: bool = False) -> list[DeviceTrouble]:
-    """What is wrong; `only_new`: what was well the last time. A device that does not answer is told of once."""
+    """Return the device problems in the test results, reporting an unresponsive device only once.
+
+    With `only_new`, omit problems that the previous test also found.
+    """
     noticed: dict[tuple[str, str, str], list[str]] = {}
     for member, told in answers.items():
         silent = {each.device for each in told if not each.target and not each.ok}
@@ -72,9 +75,9 @@ def troubles(answers: Answers, *, only_new: bool = False) -> list[DeviceTrouble]
 
 
 def of_no_use(nodes: Collection[str], answers: Answers) -> list[str]:
-    """The devices that answer and reach no node, in their order.
+    """Return the devices that respond but cannot fence any node.
 
-    No member asks about itself, so that nothing can be said unless each node was asked about by another one.
+    A member does not test fencing of itself, so the result is empty unless every node was tested by another member.
     """
     if not all(any(not is_same_node(member, node) for member in answers) for node in nodes) and len(nodes) > 1:
         return []

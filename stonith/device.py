@@ -1,4 +1,4 @@
-"""A fencing device as the configuration describes it, and the topology of levels."""
+"""Fence devices and fencing topology levels, as configured in the CIB."""
 
 from typing import Literal, Protocol
 
@@ -12,7 +12,7 @@ QueryAction = Literal["list", "status", "monitor", "metadata"]
 AgentAction = FenceAction | QueryAction
 
 DEFAULT_QUERY_TIMEOUT_MS = 20_000
-"""For list, status and metadata, as for other agents' operations without a timeout."""
+"""The default timeout for list, status and metadata calls, the same as for resource operations."""
 MEANS_OFF = ("off", "poweroff", "disable")
 """The names that fence agents use for switching a node off."""
 DEFAULT_RETRIES = 2
@@ -20,14 +20,14 @@ DEFAULT_RETRIES = 2
 
 
 class Chance(Protocol):
-    """Where random delays come from: a seeded generator that the shell or the simulator gives."""
+    """A source of random fencing delays. The I/O shell or the simulator supplies the generator."""
 
     def randint(self, low: int, high: int) -> int:
-        """A whole number from `low` to `high`, both included."""
+        """Return a random integer from `low` to `high` inclusive."""
 
 
 def is_same_node(one: str, other: str) -> bool:
-    """Whether two names mean the same node: people and devices spell them in any case."""
+    """Return whether two node names are equal, ignoring case."""
     return one.lower() == other.lower()
 
 
@@ -45,20 +45,20 @@ class Device(msgspec.Struct, frozen=True):
     """The type of the primitive: fence_virsh, external/ssh."""
     parameters: dict[str, str]
     provides: str = ""
-    """Its meta attribute of this name: `unfencing`, or nothing."""
+    """The `provides` meta attribute: `unfencing` or an empty string."""
 
     @property
     def priority(self) -> int:
-        """Where no topology names devices, those of higher priority come first."""
+        """The device's priority. Without a topology, devices with higher priority are tried first."""
         return leading_integer(self.parameters.get("priority")) or 0
 
     @property
     def only_listens(self) -> bool:
-        """Whether it switches nothing, and waits for a node's word that it is writing a crash dump."""
+        """Whether the device only waits for a node to report that it is writing a crash dump, as fence_kdump does."""
         return self.agent == "fence_kdump"
 
     def command(self, action: AgentAction) -> str:
-        """The name by which the agent is asked for `action` (pcmk_off_action and so on)."""
+        """Return the action name to pass to the agent, applying overrides such as pcmk_off_action."""
         return self.configured_command(action) or action
 
     def configured_command(self, action: AgentAction) -> str:
@@ -76,13 +76,13 @@ class Device(msgspec.Struct, frozen=True):
         return interval_ms_or(self.parameters.get(f"pcmk_{action}_timeout"), default_ms) or default_ms
 
     def attempts(self, action: AgentAction) -> int:
-        """How often `action` is tried on this device before the next one has its turn, at least once."""
+        """Return the maximum number of tries of an action on this device, which is at least 1."""
         value = leading_integer(self.parameters.get(f"pcmk_{action}_retries"))
         return DEFAULT_RETRIES if value is None else max(1, value)
 
     @property
     def has_delay(self) -> bool:
-        """Whether somebody has said how long it waits."""
+        """Whether pcmk_delay_base or pcmk_delay_max is configured."""
         return "pcmk_delay_base" in self.parameters or "pcmk_delay_max" in self.parameters
 
     def delay_ms(self, target: str, chance: Chance) -> int:
@@ -108,7 +108,7 @@ class Device(msgspec.Struct, frozen=True):
 
     @property
     def action_limit(self) -> int | None:
-        """How many actions the device takes at the same time (pcmk_action_limit); None: any number."""
+        """The maximum number of concurrent actions (pcmk_action_limit), or None for no limit."""
         limit = leading_integer(self.parameters.get("pcmk_action_limit"))
         return None if limit is not None and limit < 0 else limit or 1
 
@@ -117,8 +117,8 @@ class TopologyLevel(msgspec.Struct, frozen=True):
     """One `fencing-level`: all its devices have to succeed, in this order, or the next level is tried."""
 
     target: str
-    """A node; where `means` is pattern, a POSIX extended expression that is searched in names of nodes."""
+    """A node name, or a POSIX extended regular expression if `means` is "pattern"."""
     index: int
     devices: tuple[str, ...]
     means: Literal["name", "pattern", "attribute"] = "name"
-    """How the configuration says whom it means; of an attribute there is one Level for each node that has it."""
+    """How the level selects its targets. An attribute level is expanded into one level per matching node."""

@@ -1,4 +1,4 @@
-"""Answers one question of `stonith_admin` with the fencer's own device selection. Nothing is switched."""
+"""Answer a `stonith_admin` query with the fencer's own device selection, without fencing anything."""
 
 from __future__ import annotations
 

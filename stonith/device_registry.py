@@ -1,4 +1,4 @@
-"""What the fencer has to fence with: devices, levels, and what is known of their agents."""
+"""The fencer's registry of devices, topology levels and agent metadata."""
 
 from stonith.device import AgentAction, Device, FenceAction, HostCheck, TopologyLevel
 from stonith.events import DevicesChanged
@@ -9,13 +9,13 @@ from stonith.runs import describe_end
 from stonith.topology import levels_for
 
 _STATUS_KNOWN = (0, 2)
-"""Exit codes of `status` by which an agent says that it knows the node: on, and off."""
+"""The exit codes of `status` for on and off, both of which show that the device knows the node."""
 
 
 class DeviceRegistry:
-    """Owns the configured devices, the metadata of their agents, and the last list that each device gave.
+    """Stores the configured devices, their agents' metadata and each device's last list of targets.
 
-    Metadata that could not be had is not remembered, since an agent may be installed later.
+    A failure to read metadata is not cached, because the agent may be installed later.
     """
 
     def __init__(self) -> None:
@@ -24,16 +24,16 @@ class DeviceRegistry:
         self._levels: tuple[TopologyLevel, ...] = ()
         self._metadata: dict[str, FenceAgentMetadata] = {}
         self._listed: dict[str, tuple[str, ...]] = {}
-        """By device: the names that it listed when it last answered."""
+        """The result of each device's last successful `list` call."""
 
     def configure(self, event: DevicesChanged) -> None:
-        """The CIB has these devices now."""
+        """Replace the devices and levels with those in the CIB."""
         same = {device.id for device in event.devices if device in self.devices}
         self._listed = {name: names for name, names in self._listed.items() if name in same}
         self.devices, self._levels, self.concurrent = event.devices, event.levels, event.concurrent
 
     def strangers(self) -> list[Device]:
-        """One device for each agent whose metadata is not known, in the document's order."""
+        """Return one device for each agent whose metadata is not cached, in configuration order."""
         found: dict[str, Device] = {}
         for device in self.devices:
             if device.agent not in self._metadata:
@@ -41,19 +41,19 @@ class DeviceRegistry:
         return list(found.values())
 
     def learn(self, device: Device, exit_code: int | None, output: str) -> None:
-        """The device's agent answered `metadata`. Raises MetadataError."""
+        """Parse and cache the result of an agent's `metadata` call. Raises MetadataError."""
         if exit_code != 0:
             raise MetadataError(describe_end(exit_code, output))
         self._metadata[device.agent] = parse_metadata(output)
 
     def check(self, device: Device) -> HostCheck:
-        """How it is found out whom the device reaches."""
+        """Return the method for determining which nodes a device can fence."""
         return host_check(device, self._known(device))
 
     def reaches_by_list(self, device: Device, target: str, exit_code: int | None, output: str) -> bool | None:
-        """Whether the device reaches a node by its agent's answer to `list`; None: that is still to be found out.
+        """Return whether a device can fence `target` according to a `list` call, or None if that is inconclusive.
 
-        A device that answers badly once has not lost its nodes: what it listed before still holds.
+        If the call failed, the device's previous list is used.
         """
         names = parse_list_output(output) if exit_code == 0 else ()
         if names:
@@ -64,24 +64,24 @@ class DeviceRegistry:
         return False if names else None
 
     def reaches_by_status(self, exit_code: int | None) -> bool:
-        """Whether an agent's answer to `status` says that it knows the node."""
+        """Return whether the exit code of a `status` call shows that the device knows the node."""
         return exit_code in _STATUS_KNOWN
 
     def tells_states(self, device: Device) -> bool:
-        """Whether the device can be asked for the state of a node."""
+        """Return whether the device supports the `status` action."""
         return self._known(device).supports("status") or "pcmk_status_action" in device.parameters
 
     def parameters(self, device: Device, action: AgentAction, target: str | None) -> dict[str, str]:
-        """What the agent gets for `action` besides its name."""
+        """Return the parameters to pass to a device's agent for an action."""
         if action == "metadata":
             return {}
         return agent_parameters(device, self._known(device), target, self._listed.get(device.id, ()))
 
     def patience(self, device: Device, wait_ms: int) -> dict[str, str]:
-        """What lets the agent wait so long for its device, unless somebody has said how long.
+        """Return the parameters that make an agent wait `wait_ms` for its device, unless a timeout is configured.
 
-        Agents drop their own limit when Pacemaker runs them, so its configurations give a slow device only the
-        cluster's timeout. Source: the parameter disable_timeout in their metadata.
+        Under Pacemaker, agents disable their own timeout (see their disable_timeout parameter). Configurations from
+        Pacemaker therefore set only the cluster's timeout for a slow device.
         """
         is_said = any(name.replace("-", "_") in ("power_timeout", "disable_timeout") for name in device.parameters)
         if is_said or "power_timeout" not in self._known(device).parameters:
@@ -91,17 +91,17 @@ class DeviceRegistry:
     def alternatives(
         self, target: str, action: FenceAction, usable: list[Device], *, on_target: bool, is_up: bool
     ) -> list[Alternative]:
-        """All ways to do it with these devices, the first to be tried first; `on_target`: this node is the target.
+        """Return the alternative step sequences that perform an action, in the order in which to try them.
 
-        `is_up`: the target is a member, so that `on` can only mean to give back what was taken from it.
-        Raises UnreadableLevel.
+        `on_target` means that this node is the target. `is_up` means that the target is a member, so `on` can only be
+        unfencing. Raises UnreadableLevel.
         """
         metadata = {device.agent: self._known(device) for device in usable}
         if action == "on" and is_up and (steps := unfencing(usable, metadata)):
             works_there_only = any(metadata[step.device.agent].on_target for step in steps)
             return [steps] if on_target or not works_there_only else []
         if action == "on":
-            # What works on the target only would give any other node the target's key, and take its own away.
+            # Run elsewhere, an on_target action would replace that node's key with the target's.
             usable = [device for device in usable if on_target or not metadata[device.agent].on_target]
         return alternatives(action, usable, levels_for(target, self._levels), metadata)
 

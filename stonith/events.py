@@ -1,4 +1,4 @@
-"""What a fencer is told (events) and what it asks for (effects)."""
+"""The events and effects of the fencer."""
 
 import msgspec
 
@@ -10,74 +10,76 @@ from stonith.messages import FenceRecord, FencerMessage
 
 
 class DevicesChanged(msgspec.Struct, frozen=True, tag=True):
-    """Event: the devices and levels of the CIB now are these, in the document's order."""
+    """Event: the fence devices or topology levels in the CIB changed. They are listed in configuration order."""
 
     devices: tuple[Device, ...]
     levels: tuple[TopologyLevel, ...] = ()
     concurrent: bool = True
     """concurrent-fencing: whether several targets may be fenced at the same time."""
     watchdog_ms: int = 0
-    """fencing-watchdog-timeout: so long after its loss a node has reset itself, if its own watchdog does not need
-    longer. 0: that is not counted on; negative: the watchdog's time alone decides."""
+    """fencing-watchdog-timeout: the minimum wait for a lost node's watchdog reset. 0 disables watchdog fencing, and a
+    negative value derives the wait from the node's watchdog timeout alone.
+    """
     watchdog_hosts: tuple[str, ...] | None = None
-    """The nodes that a configured device of the agent fence_watchdog names; None: all."""
+    """The nodes listed by a fence_watchdog device, or None for all nodes."""
 
 
 class FencerMembers(msgspec.Struct, frozen=True, tag=True):
-    """Event: the members of the view, ourselves included."""
+    """Event: the membership changed. `members` includes this node."""
 
     members: tuple[str, ...]
     lives: tuple[tuple[str, int], ...] = ()
-    """The life in which each node was last seen, those outside the view too. A life ends when its node does."""
+    """The last known generation of each node, including nodes outside the view."""
     asks: bool = True
-    """A new fencer asks all of them for the history; otherwise it waits for HistoryWanted."""
+    """Whether a new fencer requests the history from all members now, instead of waiting for `HistoryWanted`."""
 
 
 class HistoryWanted(msgspec.Struct, frozen=True, tag=True):
-    """Event: these members have the whole history between them. A fencer that has never asked for it does now."""
+    """Event: request the fencing history from these members, which together have all of it, unless already done."""
 
     members: tuple[str, ...]
 
 
 class OwnReset(msgspec.Struct, frozen=True):
-    """A node that resets itself when it is cut off from the majority: its watchdog is not fed then."""
+    """A node that has promised to reset itself by watchdog if it loses contact with the majority."""
 
     name: str
     life: int
-    """The life that has promised it."""
+    """The generation that made the promise."""
     watchdog_ms: int
     without_since: Milliseconds | None
-    """Since when a majority, this node in it, has been together without that one; None: it is not."""
+    """The time since which the local node has been in a majority without that node, or None."""
 
 
 class OwnResetsKnown(msgspec.Struct, frozen=True, tag=True):
-    """Event: who resets himself, and since when he is alone. It follows each MembersChanged."""
+    """Event: the current watchdog reset promises of the other nodes. It follows each membership change."""
 
     nodes: tuple[OwnReset, ...]
 
 
 class FenceRequested(msgspec.Struct, frozen=True, tag=True):
-    """Event: make `target` be off, on, or restarted. Answered with exactly one FencingDone of this id."""
+    """Event: power `target` off or on, or reboot it. Exactly one `FencingDone` with the same ID follows."""
 
     id: int
     target: str
     action: FenceAction
     timeout_ms: int
-    """For each action on each device, where the device has no timeout of its own."""
+    """The timeout of each device action, unless the device has its own."""
     client: str
     wall: WallSeconds
     delay_ms: int = 0
-    """Beyond the devices' own delays (priority-fencing-delay)."""
+    """A delay in addition to the devices' own (priority-fencing-delay)."""
     head_start_ms: int = 0
-    """The target may be alive and have this node fenced, and is to win: so long is waited, unless the device has a
-    delay of its own or says that the target is off."""
+    """A delay that lets the target win a fence race between two nodes.
+
+    It is skipped if the device has its own delay or reports that the target is off.
+    """
     why: str = ""
-    """For people; empty where a person asks."""
+    """The cluster's reason for fencing. Empty for a manual request."""
 
 
 class AgentRan(msgspec.Struct, frozen=True, tag=True):
-    """Event: a RunAgent ended. `exit_code` is the agent's; None when it did not end by itself (timeout, no such
-    agent, the executor died)."""
+    """Event: a fence agent finished. `exit_code` is None if it timed out, is missing or its executor died."""
 
     run: int
     exit_code: int | None
@@ -87,11 +89,11 @@ class AgentRan(msgspec.Struct, frozen=True, tag=True):
 
 
 class ExecutorLost(msgspec.Struct, frozen=True, tag=True):
-    """Event: the local executor died; what became of the agents that it ran for us will never be known."""
+    """Event: the local executor died, so the results of the running fence agents will never be known."""
 
 
 class FenceConfirmed(msgspec.Struct, frozen=True, tag=True):
-    """Event: a person says that `target` is down. Answered with FencingDone of this id."""
+    """Event: an administrator confirmed that `target` is down. A `FencingDone` with the same ID follows."""
 
     id: int
     target: str
@@ -100,7 +102,7 @@ class FenceConfirmed(msgspec.Struct, frozen=True, tag=True):
 
 
 class HistoryCleaned(msgspec.Struct, frozen=True, tag=True):
-    """Event: a person has seen what is over of the history of `target` (empty: of all), and wants it forgotten."""
+    """Event: delete the completed fencing records of `target`, or of all nodes if it is empty."""
 
     target: str
 
@@ -128,9 +130,9 @@ FencerEvent = (
 
 
 class RunAgent(msgspec.Struct, frozen=True, tag=True):
-    """Effect: run a fence agent once; answered with AgentRan of the same `run`.
+    """Effect: run a fence agent once. An `AgentRan` with the same `run` number follows.
 
-    `action` is what the agent is told; `parameters` are complete except for it.
+    `parameters` contains everything to pass to the agent except `action`.
     """
 
     run: int
@@ -142,15 +144,15 @@ class RunAgent(msgspec.Struct, frozen=True, tag=True):
 
 
 class KillAgent(msgspec.Struct, frozen=True, tag=True):
-    """Effect: give up on a RunAgent; its answer is not waited for any more."""
+    """Effect: kill a running fence agent and discard its result."""
 
     run: int
 
 
 class FencingDone(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the outcome of a request. `ok` only when a device's agent said so, or a person did.
+    """Effect: the result of a fencing request. Success requires a device, a watchdog or a manual confirmation.
 
-    With the id 0 it is the success of what was done here for another member: that one may be gone by now.
+    ID 0 reports a success on behalf of another member, which may be down by now.
     """
 
     id: int
@@ -161,25 +163,24 @@ class FencingDone(msgspec.Struct, frozen=True, tag=True):
     executed_by: str
     reason: str
     life: int = 0
-    """The life of the target that is over: the newest that had been seen when the first device began. Of a later one
-    this says nothing."""
+    """The fenced generation: the latest one known when the last mandatory device started. Later ones may be running."""
 
 
 class SendFencer(msgspec.Struct, frozen=True, tag=True):
-    """Effect: send to these members; empty: to every other one."""
+    """Effect: send a message to the fencers in `to`, or to all other members if it is empty."""
 
     to: tuple[str, ...]
     message: FencerMessage
 
 
 class RecordChanged(msgspec.Struct, frozen=True, tag=True):
-    """Effect: the history changed here, by our own doing or by another node's word."""
+    """Effect: a record in the fencing history was added or updated, locally or by another member."""
 
     record: FenceRecord
 
 
 class FencedAlive(msgspec.Struct, frozen=True, tag=True):
-    """Effect: this very life of this node counts as over, and what ran here is started elsewhere."""
+    """Effect: this node was recorded as fenced although it is running. Its resources are being started elsewhere."""
 
     reason: str
 

@@ -1,7 +1,7 @@
-"""Until when a node's past is known to be over, by this node's clock alone.
+"""Determine when each node was last fenced, by the local clock, for DLM.
 
-DLM asks whether a node was fenced after a failure that it saw here. The times in the records are those of other clocks,
-and a record may be told long after its fencing. So only what this controller has witnessed counts.
+DLM asks whether a node was fenced after a failure that it observed locally. Fencing records carry timestamps from other
+clocks and can arrive much later, so only events that this controller witnessed are used.
 """
 
 from collections.abc import Mapping
@@ -13,36 +13,36 @@ from stonith.messages import FenceRecord
 
 
 class Instant(msgspec.Struct, frozen=True):
-    """One moment on both clocks of this node: the wall clock may be set at any time."""
+    """A point in time on both the monotonic clock and the wall clock, since the wall clock can be changed."""
 
     now: Milliseconds
     wall: WallSeconds
 
 
 class FencedPast:
-    """Follows views and records; nodes are named in small letters inside."""
+    """Tracks membership changes and fencing results to derive each node's last fencing time."""
 
     def __init__(self, node: str) -> None:
         self._node = node.lower()
         self._here: dict[str, int] = {}
-        """The lives in the view."""
+        """The generation of each member, by lower-case name."""
         self._left: dict[str, tuple[int, Instant]] = {}
-        """The last life of each node that has left the view, and when."""
+        """The last generation of each node that left the view, and the time at which it left."""
         self._ended: dict[str, int] = {}
-        """The newest life of each that was fenced."""
+        """The latest fenced generation of each node."""
         self._witnessed: dict[str, Instant] = {}
 
     def members_changed(self, lives: Mapping[str, int], at: Instant) -> None:
-        """These lives are in the view now."""
+        """Record the generations of the current members."""
         before, self._here = self._here, {name.lower(): life for name, life in lives.items()}
-        if before.get(self._node) != self._here.get(self._node):  # this node was away, and has missed lives
+        if before.get(self._node) != self._here.get(self._node):  # this node rejoined and may have missed restarts
             self._left.clear()
             self._witnessed.clear()
             return
         self._left |= {name: (life, at) for name, life in before.items() if self._here.get(name) != life}
 
     def recorded(self, record: FenceRecord, at: Instant | None) -> None:
-        """A record is new or has changed; None: nobody knows when that happened."""
+        """Process a new or changed fencing record. `at` is None if the time of the change is unknown."""
         if record.state.has_fenced(record.action):
             name = record.target.lower()
             self._ended[name] = max(record.life, self._ended.get(name, 0))
@@ -50,9 +50,9 @@ class FencedPast:
                 self._witnessed[name] = at
 
     def until(self, target: str, present: Instant) -> WallSeconds:
-        """Whatever had failed on that node by this time was ended by a fencing, or by a person's word; 0: nothing.
+        """Return the time up to which a node's failures are covered by fencing or a manual confirmation, or 0.
 
-        A fencing that itself made the node fail is over before the loss is noticed: it counts until then.
+        If fencing itself caused the failure, it completes before the loss is detected, so the time of the loss is used.
         """
         name = target.lower()
         instants = [self._witnessed[name]] if name in self._witnessed else []

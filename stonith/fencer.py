@@ -1,11 +1,11 @@
-"""The fencer: carries out requests to fence a node, and reports success only when a device or a person said so.
+"""The fencer, which executes fencing requests and reports success only if the target is confirmed to be down.
 
-The rules (docs/design/fencing.md has the rest):
+- Each job has one target and one action. Identical requests share a job, and each gets exactly one reply.
+- A job tries the target's topology levels, or else each capable device, and then the other members in turn.
+- A node never runs an agent to fence itself, and a forwarded request is never forwarded again.
+- With watchdog fencing, waiting out the target's promised timeout replaces a device's confirmation.
 
-- A request is a job: one target, one action. Equal requests join it, and each is answered once.
-- It tries the levels that mean the target, else single devices that reach it, and then asks the other members in turn.
-- No node runs an agent against itself, and a request that was forwarded is never forwarded again.
-- Where a node resets itself by its watchdog, the time that it promised stands for a device's word.
+See docs/design/fencing.md.
 """
 
 from typing import assert_never
@@ -58,23 +58,23 @@ from stonith.runs import DeviceRun, DeviceRuns, describe_end
 from stonith.topology import UnreadableLevel, unreadable
 
 MAX_WAITING = 256
-"""Requests that may wait at the same time; one beyond is refused."""
+"""The maximum number of pending requests. Further requests are rejected."""
 MAX_ANSWERED = 64
-"""Requests of other members whose answers are remembered, in case that they were lost with a view."""
+"""The number of replies to other members that are kept, in case a membership change drops them."""
 _BACK = "it is back in a new life"
 _HELPLESS = "no device here can do it, other members are being asked"
 
 
 class Fencer:
-    """The fencing core of one node. `handle` is its only door.
+    """The pure fencing core of one node. All input goes through `handle`.
 
-    Invariant: for each FenceRequested and each ForwardRequest there is exactly one answer, and it is positive only
-    after every step of one alternative that must succeed has ended with exit code 0 while the job was waiting for
-    it, or after a FenceConfirmed.
+    Every `FenceRequested` and `ForwardRequest` gets exactly one reply. Success requires that all mandatory steps of one
+    alternative exited with status 0 while a job was waiting for them, that the target's watchdog must have fired, or
+    that an administrator confirmed it.
     """
 
     def __init__(self, node: str, chance: Chance, life: int = 0) -> None:
-        """`life` differs for each start of this node's controller."""
+        """`life` is a number that differs for each start of this node's controller."""
         self._node = node
         self._life = life
         self._chance = chance
@@ -85,21 +85,23 @@ class Fencer:
         self._own_resets = OwnResets()
         self._members: tuple[str, ...] = (node,)
         self._introduced = False
-        """Whether the others were asked for what happened before this controller was started."""
+        """Whether this fencer has requested the earlier history from the other members."""
         self._lives: dict[str, int] = {}
-        """The life in which each node was last seen."""
+        """The last known generation of each node."""
         self._jobs: dict[int, FencingJob] = {}
         self._last_job = 0
         self._unanswered: dict[int, str] = {}
-        """Runs whose end nobody will tell while their device may still act: which node is meant. That another run has
-        reset the node since says nothing of them: their agent may live on, and get through late."""
+        """The target of each agent run whose result was lost but whose device may still act.
+
+        A later successful run does not clear the entry, because the orphaned agent may still reach the device.
+        """
         self._answered: dict[RemoteWaiter, ForwardResult] = {}
-        """What other members' requests were answered, oldest first."""
+        """The replies to other members' requests, oldest first."""
         self._wall_ahead_ms = 0
         self._now = Milliseconds(0)
 
     def handle(self, event: FencerEvent, now: Milliseconds) -> list[FencerEffect]:
-        """Take one event; the effects are to be performed in their order."""
+        """Handle one event and return the effects to perform, in order."""
         self._now = now
         match event:
             case DevicesChanged():
@@ -143,16 +145,16 @@ class Fencer:
 
     @property
     def node(self) -> str:
-        """Whose fencer this is."""
+        """The name of the local node."""
         return self._node
 
     @property
     def resets(self) -> tuple[str, ...]:
-        """The nodes that are to be reset or switched off, as far as it is this fencer's doing or was asked for here."""
+        """The nodes that may still be rebooted or powered off because of a request handled by this fencer."""
         going_on = {each.target for each in self._jobs.values() if each.action != "on"}
         return tuple(sorted(going_on.union(self._unanswered.values())))
 
-    # What the world tells
+    # Configuration, membership and peers
 
     def _devices_changed(self, event: DevicesChanged) -> None:
         self._device_registry.configure(event)
@@ -163,7 +165,7 @@ class Fencer:
             )
         for job in self._jobs.values():
             job.outdated = job.stage is not JobStage.QUEUED
-        ask_strangers(self._device_registry, self._runs)  # now, so that an emergency does not wait for it
+        ask_strangers(self._device_registry, self._runs)  # fetch metadata now, so that fencing need not wait for it
 
     def _members_changed(self, event: FencerMembers) -> None:
         before, self._members = self._members, event.members
@@ -172,7 +174,7 @@ class Fencer:
         self._drop_outlived()
         gone = [name for name in before if name not in event.members]
         new = tuple(name for name in event.members if name not in before)
-        self._repeat_requests(event.members)  # they or their answers may have ended with the last view
+        self._repeat_requests(event.members)  # the view change may have dropped requests or replies
         self._forget_members(gone)
         self._history.greet(new, [name for name in event.members if name in before])
         if event.asks:
@@ -184,14 +186,16 @@ class Fencer:
             self._history.ask(others)
 
     def _repeat_requests(self, members: tuple[str, ...]) -> None:
-        """Ask these once more for what they are to do; who did it, or is at it, knows the key."""
+        """Resend the pending requests that were forwarded to these members. They detect duplicates by key."""
         for job in self._jobs.values():
             if job.stage is JobStage.FORWARDED and job.asked[-1] in members:
                 self._out.append(SendFencer((job.asked[-1],), self._forward_request(job)))
 
     def _drop_outlived(self) -> None:
-        """A node that is back in a new life is not what the cluster wanted fenced. Where no device has begun, none
-        needs to: the controllers see when it joins what it has, and ask again if they have to."""
+        """Cancel automatic fencing of nodes that have rejoined as a new incarnation, if no device has started.
+
+        The node reports its resources when it joins, and the DC requests fencing again if necessary.
+        """
         for job in list(self._jobs.values()):
             if not job.begun and not job.by_people and self._is_outlived(job.target, job.life):
                 self._finish(job, ok=False, device="", by=self._node, reason=_BACK, needless=True)
@@ -215,7 +219,7 @@ class Fencer:
                 self._history.take(event.message, going_on, self._wall())
                 if event.message.asks:
                     self._history.tell(event.sender)
-                    self._repeat_requests((event.sender,))  # what the controller before was asked is forgotten
+                    self._repeat_requests((event.sender,))  # the restarted controller has lost earlier requests
             case ForwardRequest():
                 self._asked_by_member(RemoteWaiter(event.sender, event.message.key), event.message)
             case ForwardResult():
@@ -234,7 +238,7 @@ class Fencer:
                     self._out.append(ResetOrdered(reason))
 
     def _asked_by_member(self, waiter: RemoteWaiter, message: ForwardRequest) -> None:
-        """Fence for another member; what it asks again is done once, and answered again."""
+        """Fence on behalf of another member. A repeated request is not executed again, but its reply is resent."""
         if answer := self._answered.get(waiter):
             self._out.append(SendFencer((waiter.sender,), answer))
         elif not any(waiter in job.waiters for job in self._jobs.values()):
@@ -276,8 +280,8 @@ class Fencer:
             return
         for job in self._jobs.values():
             same = is_same_node(job.target, target) and job.action == action
-            # What a device has begun may have ended an earlier life than the one that is meant now: that one needs a
-            # job of its own, or a node that runs would be taken for dead.
+            # A job whose device has started may have fenced an earlier incarnation. A later one needs its own job, or a
+            # running node would be recorded as fenced.
             if same and (not job.begun or job.life == life):
                 if isinstance(waiter, RemoteWaiter) and job.stage is JobStage.FORWARDED:
                     self._answer(waiter, target, action, False, "", _HELPLESS)
@@ -307,9 +311,10 @@ class Fencer:
         self._note("notice", "fence.asked", text, target=target, action=action, client=client)
 
     def _start_what_can(self) -> None:
-        """Start queued jobs: one for each target, and one at all where fencing is not concurrent.
+        """Start queued jobs, at most one per target, or one in total without concurrent fencing.
 
-        Last thing in each turn, never while a job is being finished: what is started may end at once.
+        This runs at the end of each event and never while a job is finishing, because a started job may finish
+        immediately.
         """
         while (job := self._startable()) is not None:
             self._start(job)
@@ -352,7 +357,7 @@ class Fencer:
                 what = "switch on" if job.action == "on" else "fence"
                 job.problems.append(f"no device can {what} {job.target}")
         delay_ms = job.delay_ms + self._device_delay_ms(job) if job.plan else 0
-        # Which of two nodes survives is decided at the first device that switches something.
+        # A fence race between two nodes is decided by the first device that actually fences.
         device = next((way[0].device for way in job.plan if not way[0].device.only_listens), None)
         if device is not None and not delay_ms and not device.has_delay:
             delay_ms = job.head_start_ms
@@ -361,7 +366,7 @@ class Fencer:
         self._go_on_after(job, delay_ms)
 
     def _device_delay_ms(self, job: FencingJob) -> int:
-        """What the first device of the next alternative wants to be waited."""
+        """Return the delay of the first device in the job's next alternative."""
         return job.plan[0][0].device.delay_ms(job.target, self._chance) if job.plan and job.action != "on" else 0
 
     def _go_on_after(self, job: FencingJob, delay_ms: int) -> None:
@@ -373,7 +378,7 @@ class Fencer:
             self._next_alternative(job)
 
     def _look(self, job: FencingJob, device: Device) -> None:
-        """A target that is off needs no head start."""
+        """Query the target's power status, because the fencing delay can be skipped if it is already off."""
         parameters = self._device_registry.parameters(device, "status", job.target)
         self._runs.begin(job.number, "look", device, "status", parameters, job.head_start_ms)
 
@@ -388,7 +393,7 @@ class Fencer:
         self._act(job, job.attempt)
 
     def _start_runs(self) -> None:
-        """Start the agents whose devices have a free place; what came back while they waited is what they reset."""
+        """Start the queued agents whose devices are free. They fence the target's incarnation as of this moment."""
         runs, effects = self._runs.start(self._now)
         self._out += effects
         for run in runs:
@@ -399,14 +404,14 @@ class Fencer:
                     self._begin(job)
 
     def _begin(self, job: FencingJob) -> None:
-        """From now on the target may be reset at any moment: success will end the life that is known by now."""
+        """Mark that the target may be reset from now on. A success applies to its currently known incarnation."""
         job.begun = True
         job.life = max(job.life, self._lives.get(job.target, 0))
 
     def _act(self, job: FencingJob, attempt: FencingAttempt) -> None:
         step = attempt.step
         if step is None:
-            # Safe: every step that has to succeed has done so, see Attempt.
+            # All mandatory steps have succeeded; see `FencingAttempt`.
             self._finish(job, ok=True, device=",".join(attempt.devices), by=self._node, reason="")
             return
         parameters = self._device_registry.parameters(step.device, step.action, job.target)
@@ -429,7 +434,10 @@ class Fencer:
             self._go_on_after(job, self._device_delay_ms(job))
 
     def _forward(self, job: FencingJob) -> None:
-        """Ask the next other member; without one the job has failed. What was corrected meanwhile goes first."""
+        """Forward a job to the next member, or fall back to the watchdog.
+
+        If the devices changed, retry locally first.
+        """
         if not job.by_people and self._is_outlived(job.target, job.life):
             self._finish(job, ok=False, device="", by=self._node, reason=_BACK, needless=True)
             return
@@ -442,12 +450,12 @@ class Fencer:
             for member in self._members
             if member not in (self._node, *job.asked) and (job.action == "on" or not is_same_node(member, job.target))
         ]
-        # Only `on` is asked of the target, and some devices give it its disks back only there.
+        # Only `on` is ever forwarded to the target. Try it first, because some devices can unfence only from there.
         others.sort(key=lambda member: not is_same_node(member, job.target))
         if not job.local or not others:
             self._leave_to_target(job)
             return
-        # Who asked us is answered first: two members that ask each other would otherwise wait for each other.
+        # Reply to forwarded requests first, so that two members never wait for each other.
         for waiter in [waiter for waiter in job.waiters if isinstance(waiter, RemoteWaiter)]:
             job.waiters.remove(waiter)
             self._answer(waiter, job.target, job.action, False, "", "; ".join(job.problems))
@@ -459,12 +467,12 @@ class Fencer:
         self._out.append(SendFencer((others[0],), self._forward_request(job)))
         self._out.append(SetTimer(job.forward_timer, Milliseconds(self._now + limit)))
 
-    # The target's own doing
+    # Watchdog fencing
 
     def _leave_to_target(self, job: FencingJob) -> None:
-        """Nothing that is here can do it, and nobody else is to be asked: perhaps the target resets itself.
+        """Fall back to watchdog fencing after all devices and members have failed, or else fail the job.
 
-        Of a request that another member made, that one waits for it; unless it is the target.
+        For a forwarded request, the requester waits for the watchdog instead, unless it is the target itself.
         """
         by_target = any(
             isinstance(each, RemoteWaiter) and is_same_node(each.sender, job.target) for each in job.waiters
@@ -483,12 +491,12 @@ class Fencer:
         job.stage = JobStage.OWN_RESET
         self._tell_who(job, WATCHDOG, WATCHDOG)
         if self._is_here(job.target):
-            # It is heard, and not lost: nobody else makes it go.
+            # The target is still a member and keeps feeding its watchdog, so ask it to reset.
             self._begin(job)
             limit = Milliseconds(self._now + job.timeout_ms)
             self._out += [SendFencer((job.target,), ResetYourself(job.life)), SetTimer(job.reset_timer, limit)]
             return
-        job.begun = False  # whoever was asked has failed by now
+        job.begun = False  # all earlier attempts have failed by now
         text = f"{job.target} is lost and resets itself; that is waited for"
         if self._own_resets.disbelieves(promise):
             text += f"; fencing-watchdog-timeout is too short for its watchdog, which takes {promise.watchdog_ms} ms"
@@ -499,7 +507,7 @@ class Fencer:
         return any(is_same_node(member, target) for member in self._members)
 
     def _await_own_reset(self, job: FencingJob) -> None:
-        """Look whether the target must have reset itself by now."""
+        """Complete the job if the target's watchdog must have fired by now, or set a timer for that time."""
         if self._is_here(job.target):
             if not job.begun or self._is_outlived(job.target, job.life):
                 why = "it is back"
@@ -519,7 +527,7 @@ class Fencer:
             self._out.append(SetTimer(job.reset_timer, at))
 
     def _tell_who(self, job: FencingJob, by: str, device: str) -> None:
-        """Let the history say who is at it, and by what."""
+        """Record in the history which node and device are executing the job."""
         if job.local:
             job.record = replace(job.record, executed_by=by, device=device)
             self._history.keep(job.record)
@@ -537,14 +545,14 @@ class Fencer:
         job.problems.append(problem)
         self._forward(job)
 
-    # Answers of agents
+    # Agent results
 
     def _agent_ran(self, event: AgentRan) -> None:
         run, effects = self._runs.end(event.run)
         self._out += effects
         if run is None:
-            # Its job has been answered. A success that comes now must not count: what it answered may have been
-            # relied upon, and the node may have come back since.
+            # The job has already been answered, so a late success must not count. The cluster may have acted on that
+            # reply, and the node may have returned since.
             self._note("warning", "fence.late", "the answer of a fence agent came too late and is ignored")
             return
         self._settle(run, event.exit_code, event.output, event.errors)
@@ -558,7 +566,7 @@ class Fencer:
                 self._settle(run, None, "", "the executor that ran the agent died")
 
     def _doubt(self, run: DeviceRun) -> None:
-        """A device was told to act, and its answer goes to nobody: it may do so until its time is over."""
+        """Record that an agent's result was lost, so its device may still fence the target until the timeout."""
         job = self._jobs.get(run.job)
         if run.purpose == "act" and run.action != "on" and run.started is not None and job is not None:
             self._unanswered[run.number] = job.target
@@ -572,7 +580,7 @@ class Fencer:
             self._settle(run, None, "", "the executor did not answer in time")
 
     def _settle(self, run: DeviceRun, exit_code: int | None, output: str, errors: str) -> None:
-        """A run is over: whoever waits for it goes on."""
+        """Pass the result of an agent run to the jobs that are waiting for it."""
         if run.purpose == "metadata":
             self._learn(run, exit_code, output)
             return
@@ -629,12 +637,12 @@ class Fencer:
         elif kind == "reset" and job.stage is JobStage.OWN_RESET:
             self._await_own_reset(job)
 
-    # The end
+    # Completion
 
     def _confirmed(self, event: FenceConfirmed) -> None:
         if any(is_same_node(member, event.target) for member in self._members):
-            # Whoever is heard is up, whatever a person says who has mixed up two names: what runs there would be
-            # started elsewhere, too.
+            # A member is certainly up, so the administrator may have confused two names. Accepting this would start its
+            # resources a second time.
             reason = "it is not down, the cluster hears it; once it is off, say so again"
             self._note(
                 "warning", "fence.not_confirmed", f"{event.target} was said to be down, but {reason}",
@@ -662,7 +670,7 @@ class Fencer:
         self._out.append(FencingDone(event.id, event.target, "off", True, MANUAL, self._node, "", life))
 
     def _finish(self, job: FencingJob, *, ok: bool, device: str, by: str, reason: str, needless: bool = False) -> None:
-        """Tell everybody who waits; `needless`: it is given up because nobody needs it any more."""
+        """Complete a job and reply to all its requesters. `needless` means that fencing is no longer required."""
         del self._jobs[job.number]
         self._out += self._runs.kill(job.number)
         self._out += [CancelTimer(timer) for timer in (job.delay_timer, job.forward_timer, job.reset_timer)]
@@ -670,7 +678,7 @@ class Fencer:
             self._history.end(key, ok=ok, by=by, device=device, reason=reason, life=job.life, now=self._wall())
             for key in job.keys
         ]
-        # Who joined a request of another member has its record already.
+        # A local request that joined another member's request shares that request's record.
         if job.local and (not any(ended) or self._history.has(job.record.key)):
             self._history.keep(
                 replace(
@@ -686,13 +694,13 @@ class Fencer:
         for waiter in job.waiters:
             self._answer(waiter, job.target, job.action, ok, device, reason, by, job.life)
         if ok and job.action != "on" and not job.local:
-            # Whoever asked may be gone, the target itself for instance: the outcome must not go with it.
+            # Report the result locally too, because the requester may be down. It may even be the target.
             self._out.append(FencingDone(0, job.target, job.action, True, device, by, "", job.life))
         if ok:
             self._satisfy(job, device, by)
 
     def _satisfy(self, done: FencingJob, device: str, by: str) -> None:
-        """What waited to end the same life, or an earlier one, has nothing left to do."""
+        """Complete the waiting jobs that would fence the same or an earlier incarnation of the target."""
         for other in list(self._jobs.values()):
             same = is_same_node(other.target, done.target) and other.action == done.action != "on"
             if same and not other.begun and 0 < other.life <= done.life:

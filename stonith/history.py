@@ -1,4 +1,4 @@
-"""The records of fencing that all nodes share."""
+"""The fencing history, which is replicated to all members."""
 
 from msgspec.structs import replace
 
@@ -8,14 +8,17 @@ from stonith.events import FencedAlive, FencerEffect, RecordChanged, SendFencer
 from stonith.messages import MANUAL, FenceRecord, FencingState, ShareRecords
 
 MAX_RECORDS = 200
-"""Older ones are dropped; a cluster that fences more often than that has other troubles."""
+"""The maximum number of records. Older ones are dropped."""
 MAX_CLEANED = 2 * MAX_RECORDS
-"""Keys that stay known as cleaned up; the records of older ones are dropped everywhere by then."""
+"""The number of deleted keys that are remembered. Older records have been dropped on all nodes by then."""
 
 
 class FencingHistory:
-    """Records by key, oldest first. A record that is over is never changed again, and one that was cleaned up never
-    comes back, though a member that was away, or of an older release, still has it."""
+    """The fencing records, by key.
+
+    A completed record never changes. A deleted record is not restored, even if a returning or older member still has
+    it.
+    """
 
     def __init__(self, node: str, out: list[FencerEffect]) -> None:
         """`out` is the fencer's list of effects."""
@@ -23,32 +26,32 @@ class FencingHistory:
         self._out = out
         self._members: tuple[str, ...] = (node,)
         self._life: int | None = None
-        """That of this node."""
+        """The local node's generation."""
         self._records: dict[str, FenceRecord] = {}
         self._cleaned: dict[str, None] = {}
-        """Keys of what was cleaned up, oldest first."""
+        """The keys of deleted records, oldest first."""
 
     def records(self) -> tuple[FenceRecord, ...]:
-        """All records, in the order in which they were asked for."""
+        """Return all records, sorted by request time."""
         return tuple(sorted(self._records.values(), key=lambda record: (record.asked_at, record.key)))
 
     def keep(self, record: FenceRecord) -> None:
-        """Take a record of our own, and tell the others."""
+        """Store a locally created or updated record, and send it to the other members."""
         if self._put(record) and len(self._members) > 1:
             self._out.append(SendFencer((), ShareRecords((record,), fresh=True)))
 
     def take(self, said: ShareRecords, going_on: set[str], now: WallSeconds) -> None:
-        """Another member says this; `going_on`: the keys of what this node is about to do or to have done."""
+        """Merge records from another member. `going_on` contains the keys of this node's active jobs."""
         self._forget(said.cleaned)
         for record in said.records:
             if record.origin == self._node and not record.state.is_over and record.key not in going_on:
-                # An earlier life of this controller asked and can't tell the outcome any more.
+                # This controller made the request before it restarted, and can no longer report the result.
                 self._give_up(record, "the controller that asked was restarted", now)
             else:
                 self._put(record)
 
     def members_changed(self, members: tuple[str, ...], life: int | None) -> None:
-        """These are in the view now, this node in this life."""
+        """Record the current members and the local node's generation."""
         self._members, self._life = members, life
 
     def has(self, key: str) -> bool:
@@ -56,9 +59,9 @@ class FencingHistory:
         return key in self._records
 
     def end(self, key: str, *, ok: bool, by: str, device: str, reason: str, life: int, now: WallSeconds) -> bool:
-        """What another member had asked for was done here; whether this ends its record.
+        """Record the local result of another member's request, and return whether that completed its record.
 
-        If it failed, that one may still ask others, unless it is gone.
+        A failure leaves the record pending while the requester is a member, because it may try other nodes.
         """
         record = self._records.get(key)
         if record is None or record.state.is_over or (not ok and record.origin in self._members):
@@ -68,7 +71,7 @@ class FencingHistory:
         return True
 
     def lose(self, member: str, now: WallSeconds) -> None:
-        """A member is gone: of what it asked for nobody will report the end, unless another one is at it."""
+        """Fail a departed member's pending records if neither their requester nor their executor remains."""
         for record in self.records():
             if record.state.is_over or member not in (record.origin, record.executed_by):
                 continue
@@ -76,25 +79,28 @@ class FencingHistory:
                 self._give_up(record, f"{member} left the cluster", now)
 
     def ask(self, others: tuple[str, ...]) -> None:
-        """This controller is new. Its node may have been in the view before, so that nobody tells it by himself."""
+        """Request the history after this controller has started.
+
+        Peers send it unasked only if the node itself is new.
+        """
         self._out.append(SendFencer(others, ShareRecords((), asks=True)))
 
     def tell(self, member: str) -> None:
-        """A member wants to know everything."""
+        """Send the complete history to a member."""
         if self._records or self._cleaned:
             self._out.append(SendFencer((member,), ShareRecords(self.records(), tuple(self._cleaned))))
 
     def greet(self, new: tuple[str, ...], stayed: list[str]) -> None:
-        """Tell new members what they have missed.
+        """Send the history to new members.
 
-        One of the old members is enough for the records. What was cleaned up is told by all: not all may know it.
+        One existing member sends the records. All of them send the deleted keys, because their lists may differ.
         """
         records = self.records() if stayed and min(stayed) == self._node else ()
         if new and (records or self._cleaned):
             self._out.append(SendFencer(new, ShareRecords(records, tuple(self._cleaned))))
 
     def clean_up(self, target: str) -> None:
-        """Forget on all members what is over, of one target or of all (empty)."""
+        """Delete the completed records of `target`, or of all nodes if it is empty, on every member."""
         keys = tuple(
             record.key
             for record in self.records()
@@ -114,7 +120,7 @@ class FencingHistory:
             del self._cleaned[next(iter(self._cleaned))]
 
     def _put(self, record: FenceRecord) -> bool:
-        """Take a record; False when it says nothing new."""
+        """Store a record and return whether it changed the history."""
         if record.key in self._cleaned:
             return False
         known = self._records.get(record.key)
@@ -128,10 +134,10 @@ class FencingHistory:
         return True
 
     def _heed(self, record: FenceRecord) -> None:
-        """Perhaps it says that this node is down.
+        """Report if a record claims that this running incarnation was fenced, since peers will start its resources.
 
-        Whoever reads that was not reset: the device switches another machine, cuts off disks alone, or a person was
-        wrong while no link worked. The others believe it, and start what runs here.
+        This happens if a device fenced the wrong machine or only cut off storage, or after a mistaken manual
+        confirmation.
         """
         over = record.state.has_fenced(record.action) and is_same_node(record.target, self._node)
         if over and record.life and record.life == self._life:

@@ -1,4 +1,4 @@
-"""Which nodes a device can fence, and under which names it knows them."""
+"""Determine which nodes a device can fence, and map node names to the device's plug names."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
@@ -20,7 +20,7 @@ _CHECKS: dict[str, HostCheck] = {
 
 
 def parse_host_list(text: str) -> tuple[str, ...]:
-    """Names separated by white space, commas or semicolons, in their order (pcmk_host_list)."""
+    """Split pcmk_host_list at white space, commas and semicolons."""
     return tuple(name for name in _SEPARATORS.split(text) if name)
 
 
@@ -58,7 +58,7 @@ def format_host_map(plugs: Mapping[str, str]) -> str:
 
 
 def parse_list_output(output: str) -> tuple[str, ...]:
-    """The names in what an agent prints for `list`: every word counts, except for power states.
+    """Return the names in the output of an agent's `list` action, which are all words except power states.
 
     Agents print `port`, `port,alias` or `port,alias,state` on each line.
     """
@@ -71,10 +71,10 @@ def parse_list_output(output: str) -> tuple[str, ...]:
 
 
 def host_check(device: Device, metadata: FenceAgentMetadata) -> HostCheck:
-    """How it is found out whether the device can fence a node.
+    """Return the method for determining whether a device can fence a node.
 
-    pcmk_host_check says so; without it a device with pcmk_host_list or pcmk_host_map fences those, one whose agent can
-    `list` is asked for its list, one with `status` for the state of the node, and any other can fence every node.
+    The first of these that applies is used: pcmk_host_check, a static pcmk_host_list or pcmk_host_map, the agent's
+    `list` action, and its `status` action. Otherwise the device is assumed to be able to fence any node.
     """
     if (configured := configured_check(device)) is not None:
         return configured
@@ -110,13 +110,13 @@ def static_names(device: Device) -> tuple[str, ...]:
 
 
 def spelled_in(names: Iterable[str], name: str) -> str | None:
-    """A name as it is spelled among others, exactly where it can be; None if it is not there."""
+    """Return the entry of `names` that matches `name` ignoring case, preferring an exact match, or None."""
     found = [each for each in names if is_same_node(each, name)]
     return name if name in found else next(iter(found), None)
 
 
 def device_name_of(device: Device, target: str) -> str:
-    """What the device calls `target`."""
+    """Return the device's name for a node according to pcmk_host_map, or the node name itself."""
     names = parse_host_map(device.parameters.get("pcmk_host_map", ""))
     return names.get(spelled_in(names, target) or target, target)
 
@@ -124,12 +124,11 @@ def device_name_of(device: Device, target: str) -> str:
 def agent_parameters(
     device: Device, metadata: FenceAgentMetadata, target: str | None, listed: tuple[str, ...] = ()
 ) -> dict[str, str]:
-    """What the agent gets besides its action: its own parameters, and which node is meant (None: no node).
+    """Return the parameters for a fence agent call, including the target unless it is None.
 
-    `listed` are the names that the device itself gave: it may know its nodes in this spelling only.
-
-    The cluster's own parameters (pcmk_*, priority and the like) are left out. The victim's name goes to the parameter
-    that pcmk_host_argument names, or the one of the metadata, unless the configuration sets that parameter itself.
+    Cluster parameters such as pcmk_* are omitted. The target goes into the parameter named by pcmk_host_argument or the
+    metadata, unless the configuration sets that parameter. The spelling in `listed`, the device's own list, is
+    preferred because the device may be case-sensitive.
     """
     parameters = {
         name: value

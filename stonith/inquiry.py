@@ -1,4 +1,4 @@
-"""Which devices reach a target: they are asked, once it is known what their agents understand."""
+"""Find the devices that can fence a target, by querying them once their agents' metadata is known."""
 
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Device, QueryAction
 from stonith.device_registry import DeviceRegistry
@@ -7,31 +7,31 @@ from stonith.runs import DeviceRun, DeviceRuns, describe_end
 
 
 class Inquiry:
-    """Owns what the devices said of one target, and which answers are still to come.
+    """A search for the devices that can fence one target, with its results and pending calls.
 
-    Only a clear answer counts: a device that gives none is asked in another way, and in the end does not reach it.
+    An inconclusive `list` call is followed by `status`. A device that never gives a clear result is not used.
     """
 
     def __init__(self, device_registry: DeviceRegistry, runs: DeviceRuns, job: int, target: str) -> None:
-        """`job`: the number of the one that wants to know."""
+        """`job` is the number of the fencing job that needs the result."""
         self._device_registry = device_registry
         self._runs = runs
         self._job = job
         self._target = target
         self._reaches: dict[str, bool] = {}
-        """By device."""
+        """Whether each device can fence the target."""
         self._asked_status: dict[str, int] = {}
-        """By device: how often it was asked for the target's state."""
+        """The number of `status` calls made to each device."""
         self._wanted = ask_strangers(device_registry, runs)
-        """Runs whose answers are needed; only their number matters, never their order."""
+        """The numbers of the pending agent runs. Their order does not matter."""
 
     @property
     def reaching(self) -> list[Device]:
-        """The devices that reach the target, in the document's order."""
+        """The devices that can fence the target, in configuration order."""
         return [device for device in self._device_registry.devices if self._reaches.get(device.id)]
 
     def go_on(self) -> bool:
-        """With all metadata at hand, ask the devices that have to be asked; whether everything is known now."""
+        """Query the undecided devices once all metadata is available. Return whether the search is complete."""
         if self._wanted:
             return False
         for device in self._device_registry.devices:
@@ -49,14 +49,14 @@ class Inquiry:
         return not self._wanted
 
     def heard(self, run: int) -> bool:
-        """A run is over; whether it was waited for."""
+        """Record that an agent run has finished, and return whether this search was waiting for it."""
         if run not in self._wanted:
             return False
         self._wanted.discard(run)
         return True
 
     def answered(self, run: DeviceRun, exit_code: int | None, output: str, errors: str) -> str:
-        """A device was asked and this came of it; why it does not reach the target, where it failed to say so."""
+        """Process a `list` or `status` result. Return an error message if a failure rules the device out."""
         device = run.device
         self._wanted.discard(run.number)
         if run.action == "list":
@@ -83,7 +83,7 @@ class Inquiry:
 
 
 def ask_strangers(device_registry: DeviceRegistry, runs: DeviceRuns) -> set[int]:
-    """Ask agents of which nothing is known for their metadata; the runs that will tell."""
+    """Request the metadata of all agents that have none cached, and return the run numbers."""
     return {
         runs.metadata_run(device.agent) or runs.begin(0, "metadata", device, "metadata", {}, DEFAULT_QUERY_TIMEOUT_MS)
         for device in device_registry.strangers()

@@ -1,4 +1,4 @@
-"""What the fencer remembers of one target that is being fenced."""
+"""The state of a fencing job, which performs one action on one target."""
 
 from dataclasses import dataclass, field
 from enum import Enum
@@ -13,33 +13,33 @@ from stonith.plan import Alternative
 
 
 class JobStage(Enum):
-    """How far a job is; it only moves down this list, except that FORWARDED follows any before it.
+    """The stages of a fencing job, in their usual order.
 
-    And each alternative may have a DELAYING of its own before its ACTING.
+    FORWARDED can follow any earlier stage, and each alternative may have its own DELAYING stage before ACTING.
     """
 
     QUEUED = "queued"
-    """Another job has to end first: of the same target, or any, where fencing is not concurrent."""
+    """Waiting for another job on the same target, or for any other job if fencing is not concurrent."""
     GATHERING = "gathering"
-    """Agents are asked for their metadata and which nodes they reach."""
+    """Querying the agents for their metadata and targets."""
     DELAYING = "delaying"
-    """The devices' or the request's delay passes."""
+    """Waiting for the device's or the request's delay."""
     ACTING = "acting"
-    """A step of an alternative is going on."""
+    """Running a fence agent."""
     FORWARDED = "forwarded"
-    """Another member was asked to do it."""
+    """Waiting for another member to fence the target."""
     OWN_RESET = "own reset"
-    """Nobody can do it: the target resets itself, and that is waited for."""
+    """Waiting for the target's watchdog, because no device could fence it."""
 
 
 class LocalWaiter(msgspec.Struct, frozen=True):
-    """A FenceRequested of this node."""
+    """A local request that is waiting for a fencing job."""
 
     id: int
 
 
 class RemoteWaiter(msgspec.Struct, frozen=True):
-    """A ForwardRequest of another member."""
+    """Another member's request that is waiting for a fencing job."""
 
     sender: str
     key: str
@@ -50,7 +50,7 @@ Waiter = LocalWaiter | RemoteWaiter
 
 @dataclass(slots=True)
 class FencingJob:
-    """One target, one action, everybody who waits for it."""
+    """One fencing action on one target, with all requests that are waiting for it."""
 
     number: int
     target: str
@@ -60,30 +60,30 @@ class FencingJob:
     record: FenceRecord
     waiters: list[Waiter]
     keys: list[str] = field(default_factory=list)
-    """Of the records of other members that asked for this; they may be gone when it is done."""
+    """The record keys of other members' requests. They are kept even if the requester leaves."""
     life: int = 0
-    """The newest life in which the target was seen before a device began."""
+    """The target's latest generation that was known before the device started."""
     begun: bool = False
-    """Whether a device may have begun, here or where the request was given to."""
+    """Whether a device may have started, on this node or on a member that the job was forwarded to."""
     by_people: bool = False
-    """Whether a person or a tool wants it; otherwise the cluster alone does."""
+    """Whether a user or tool requested the job, as opposed to only the cluster."""
     stage: JobStage = JobStage.QUEUED
     inquiry: Inquiry | None = None
-    """Which devices reach the target; None before it begins."""
+    """The search for devices that can fence the target, or None before it starts."""
     plan: list[Alternative] = field(default_factory=list)
     attempt: FencingAttempt | None = None
     """The alternative that is being tried; None before the first one."""
     asked: list[str] = field(default_factory=list)
-    """Members that were asked to do it, the last one being asked now."""
+    """The members that the job was forwarded to. The last one is currently handling it."""
     head_start_ms: int = 0
-    """As in FenceRequested."""
+    """The delay that lets the target win a fence race; see `FenceRequested`."""
     outdated: bool = False
-    """Whether devices or levels have changed since it was looked which can do it."""
+    """Whether the devices or levels have changed since the job was planned."""
     problems: list[str] = field(default_factory=list)
-    """Why what was tried did not work, in order; the outcome's reason."""
+    """The errors of the failed attempts, which together form the failure reason."""
 
     def look_again(self) -> None:
-        """Begin anew: other members and devices may be able to do it, or the same ones by now."""
+        """Reset the job after a configuration change, so that all devices and members are tried again."""
         self.outdated = False
         self.asked.clear()
 
@@ -94,7 +94,7 @@ class FencingJob:
 
     @property
     def forward_timer(self) -> str:
-        """Name of the timer that gives up on a member that was asked."""
+        """Name of the timer that limits the wait for a forwarded request."""
         return f"fence:forward:{self.number}"
 
     @property
@@ -104,5 +104,5 @@ class FencingJob:
 
     @property
     def local(self) -> bool:
-        """Whether somebody on this node waits (then other members may be asked for help)."""
+        """Whether a local request is waiting for the job. Only then may it be forwarded."""
         return any(isinstance(waiter, LocalWaiter) for waiter in self.waiters)

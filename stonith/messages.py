@@ -1,4 +1,4 @@
-"""The history of fencing, and what the fencers of different nodes tell each other."""
+"""Fencing history records, and the messages that the fencers of different nodes exchange."""
 
 from enum import StrEnum
 
@@ -8,15 +8,15 @@ from ipc.units import WallSeconds
 from stonith.device import FenceAction
 
 CLUSTER = "crmd"
-"""The client that a record names when the cluster itself wanted the node fenced, and no person or tool."""
+"""The client name in a record if the cluster itself requested the fencing."""
 WATCHDOG = "watchdog"
-"""The device, and who used it, where a record is of a node that reset itself."""
+"""The device and executor name in a record of watchdog fencing."""
 MANUAL = "manual"
-"""The device that a record names when a person confirmed that the node is down."""
+"""The device name in a record of a manual confirmation."""
 
 
 class FencingState(StrEnum):
-    """How far a fencing has come, and what follows from that. Nobody else compares these."""
+    """The state of a fencing operation. Other modules use its properties instead of comparing values."""
 
     FAILED = "failed"
     PENDING = "pending"
@@ -24,31 +24,29 @@ class FencingState(StrEnum):
 
     @classmethod
     def ended(cls, *, well: bool) -> "FencingState":
-        """That of one that is over."""
+        """Return the final state of a fencing operation that succeeded or failed."""
         return cls.SUCCESS if well else cls.FAILED
 
     @property
     def is_over(self) -> bool:
-        """Whether nothing more comes of it."""
+        """Whether the operation has finished."""
         return self is not FencingState.PENDING
 
     @property
     def succeeded(self) -> bool:
-        """Whether its action was done."""
         return self is FencingState.SUCCESS
 
     @property
     def failed(self) -> bool:
-        """Whether it was tried in vain, which somebody has to look into."""
         return self is FencingState.FAILED
 
     def has_fenced(self, action: str) -> bool:
-        """Whether a node went down by it: `on` lets one in."""
+        """Return whether the operation fenced its target: it succeeded, and its action was not `on`."""
         return self.succeeded and action != "on"
 
     @property
     def verb(self) -> str:
-        """What stands between a node and `fenced` in a sentence."""
+        """The verb for the sentence "NODE … fenced", such as "was"."""
         match self:
             case FencingState.FAILED:
                 return "could not be"
@@ -59,7 +57,7 @@ class FencingState(StrEnum):
 
     @property
     def mark(self) -> str:
-        """How it is marked for people, in the words that the console has for all that it shows."""
+        """The status class with which the web console displays this state."""
         match self:
             case FencingState.FAILED:
                 return "wrong"
@@ -70,73 +68,73 @@ class FencingState(StrEnum):
 
 
 class FenceRecord(msgspec.Struct, frozen=True):
-    """One fencing action: asked for, going on, or over."""
+    """A pending or completed operation in the fencing history."""
 
     key: str
-    """Unique for every request of every life of the origin's controller; a record replaces an older one of its key."""
+    """The request's ID, unique across controller restarts. A record replaces an earlier one with the same key."""
     target: str
     action: FenceAction
     state: FencingState
     origin: str
-    """The node that asked."""
+    """The node on which fencing was requested."""
     client: str
-    """Who asked there: crmd, or a tool."""
+    """The requester: crmd or a tool."""
     executed_by: str
     device: str
     asked_at: WallSeconds
     completed_at: WallSeconds
-    """0 while pending."""
+    """The completion time, or 0 while the operation is pending."""
     reason: str = ""
     life: int = 0
-    """The life of the target that a success has ended; 0: not known."""
+    """The target's generation that was fenced, or 0 if unknown."""
     why: str = ""
-    """Why the cluster wanted it; empty: a person did, or a node of release 0.1."""
+    """The cluster's reason for fencing. Empty for a manual request or one from release 0.1."""
 
 
 class DeviceAnswer(msgspec.Struct, frozen=True):
-    """What came of it when a member asked a device something that changes nothing."""
+    """The result of one read-only test call to a fence device."""
 
     device: str
     target: str
-    """The node that it was asked about; empty: it was asked whether it is there."""
+    """The node whose status was queried, or an empty string for a test of the device itself."""
     ok: bool
     text: str
-    """What it said (`on`, `off`), or what is wrong."""
+    """The reported state, such as `on` or `off`, or an error message."""
     took_ms: int
     worse: bool = False
-    """The same question was answered well the last time, or was never asked."""
+    """Whether this failure is new: the same test passed last time or had not been run."""
 
 
 class ShareRecords(msgspec.Struct, frozen=True, tag=True):
-    """To the other members: records that changed, or the whole history for members that are new."""
+    """Replicates changed fencing records to the other members, or the whole history to new members."""
 
     records: tuple[FenceRecord, ...]
     cleaned: tuple[str, ...] = ()
-    """Keys of records that somebody cleaned up. A member of a release that does not know this keeps them."""
+    """The keys of deleted records. Older releases ignore this field and keep the records."""
     asks: bool = False
-    """The sender's controller was just started, and wants to know what the others have."""
+    """Whether the sender has just started and requests the receiver's history."""
     fresh: bool = False
-    """The records have changed just now, and are no history."""
+    """Whether the records have just changed, as opposed to being a copy of older history."""
 
 
 class ForwardRequest(msgspec.Struct, frozen=True, tag=True):
-    """To one member: fence `target` on our behalf (it is us, or no device of ours reaches it).
+    """Asks another member to fence `target`, because the sender is the target or its own attempts failed.
 
-    It is sent again in every new view until it is answered, since a message ends with the view that it was sent in.
+    The request is resent in every new view until it is answered, because a view change drops undelivered messages.
     """
 
     key: str
-    """That of the request's record."""
+    """The key of the request's history record."""
     target: str
     action: FenceAction
     timeout_ms: int
     client: str
     life: int = 0
-    """The life in which the target was last seen where this was asked."""
+    """The target's last generation known to the sender."""
     delay_ms: int = 0
-    """How long the cluster spares the target (priority-fencing-delay), where nobody has waited for that yet."""
+    """The priority-fencing-delay, if the sender has not already waited for it."""
     why: str = ""
-    """That of the request's record."""
+    """The cluster's reason for fencing."""
 
 
 class ForwardResult(msgspec.Struct, frozen=True, tag=True):
@@ -149,10 +147,10 @@ class ForwardResult(msgspec.Struct, frozen=True, tag=True):
 
 
 class ResetYourself(msgspec.Struct, frozen=True, tag=True):
-    """To the target itself, which is heard and has said that it resets itself: do it now, no device can."""
+    """Asks a member with watchdog fencing to reset itself now, because no device can fence it."""
 
     life: int
-    """That of the target which is meant."""
+    """The generation of the target that must reset."""
 
 
 FencerMessage = ShareRecords | ForwardRequest | ForwardResult | ResetYourself

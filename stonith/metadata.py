@@ -1,4 +1,4 @@
-"""What a fence agent says of itself: its actions, and by which parameter it wants the victim named."""
+"""Parse a fence agent's metadata for its supported actions and the parameter that names the target."""
 
 from xml.etree import ElementTree
 
@@ -7,23 +7,25 @@ import msgspec
 from cib.values.scalars import boolean_or
 
 MAX_METADATA_BYTES = 1024 * 1024
-"""More than any agent prints; a longer answer is refused before it is parsed."""
+"""The size limit for metadata. Larger output is rejected without being parsed."""
 
 
 class MetadataError(ValueError):
-    """An agent's metadata can't be read; the message says why."""
+    """A fence agent's metadata cannot be read. The message gives the reason."""
 
 
 class FenceAgentMetadata(msgspec.Struct, frozen=True):
-    """The part of an agent's metadata that decides how it is asked."""
+    """The parts of a fence agent's metadata that determine how it is called."""
 
     actions: tuple[str, ...]
     parameters: tuple[str, ...]
     on_is_unfencing: bool = False
-    """`on` gives a node its disks or network back (automatic, or required in older agents): that is for the node that
-    rejoins, never a part of fencing it."""
+    """Whether `on` restores a node's storage or network access.
+
+    It is then used only for unfencing, never in a reboot.
+    """
     on_target: bool = False
-    """`on` works on the very node only that is meant; run elsewhere it would give that other node the victim's key."""
+    """Whether `on` must run on the target itself. On another node it would install the target's key there."""
 
     def supports(self, action: str) -> bool:
         """Whether the agent lists `action`."""
@@ -31,7 +33,7 @@ class FenceAgentMetadata(msgspec.Struct, frozen=True):
 
     @property
     def host_argument(self) -> str | None:
-        """The parameter that takes the victim: `plug`, or `port` of older agents; None when it has neither."""
+        """The parameter that names the target: `plug`, `port` in older agents, or None."""
         for name in ("plug", "port"):
             if name in self.parameters:
                 return name
@@ -39,8 +41,7 @@ class FenceAgentMetadata(msgspec.Struct, frozen=True):
 
 
 ASSUMED = FenceAgentMetadata(actions=("off", "reboot", "metadata"), parameters=("port",))
-"""Of an agent whose metadata can't be had: it can be asked to act, and not for anything else; nor to switch on what it
-switched off, since that may be unfencing."""
+"""The metadata assumed if an agent's own cannot be read. It allows only off and reboot, since `on` may be unfencing."""
 _UNFENCING = ("automatic", "required", "on_target")
 
 
@@ -74,5 +75,5 @@ def parse_metadata(text: str) -> FenceAgentMetadata:
 
 
 def _is_set(flag: str | None) -> bool:
-    """Whether a flag is on; one that can't be read counts, since a node that stays off harms nobody."""
+    """Return whether a metadata flag is set. An invalid value counts as set, because leaving a node off is safe."""
     return flag is not None and boolean_or(flag, default=True)

@@ -1,7 +1,4 @@
-"""Nodes that reset themselves by their watchdog, and when that is certain to have happened.
-
-The proof is in docs/design/fencing.md, "Nodes that reset themselves".
-"""
+"""Determine when a lost node has certainly been reset by its watchdog. docs/design/fencing.md gives the proof."""
 
 from __future__ import annotations
 
@@ -10,16 +7,19 @@ from stonith.device import is_same_node
 from stonith.events import DevicesChanged, OwnReset
 
 FACTOR = 2
-"""So many times its watchdog's time after a majority went on without it, a node is down. At most half of one time
-passes before it stops feeding the watchdog; the rest is for a device that is late, and for different clocks."""
+"""A node is down this many watchdog timeouts after a majority continued without it.
+
+It stops feeding within half a timeout and resets one timeout later. The rest is a margin for a late device and clock
+drift.
+"""
 
 
 class NotCertain(Exception):
-    """That a node resets itself can't be relied on; the message says why, or nothing where nobody wants it."""
+    """Watchdog fencing cannot be relied on. The message gives the reason, or is empty if the feature is disabled."""
 
 
 class OwnResets:
-    """What the configuration allows, and what the nodes promised."""
+    """The watchdog fencing settings and the nodes' reset promises."""
 
     def __init__(self) -> None:
         self._wanted_ms = 0
@@ -27,15 +27,15 @@ class OwnResets:
         self._nodes: tuple[OwnReset, ...] = ()
 
     def configure(self, event: DevicesChanged) -> None:
-        """The CIB says this now."""
+        """Apply the watchdog fencing settings from the CIB."""
         self._wanted_ms, self._hosts = event.watchdog_ms, event.watchdog_hosts
 
     def know(self, nodes: tuple[OwnReset, ...]) -> None:
-        """The nodes say this now."""
+        """Replace the known reset promises."""
         self._nodes = nodes
 
     def promised(self, target: str, life: int) -> OwnReset:
-        """What this life of a node has promised. Raises NotCertain."""
+        """Return the reset promise of a node's incarnation. Raises NotCertain."""
         if not self._wanted_ms:
             raise NotCertain
         if self._hosts is not None and not any(is_same_node(host, target) for host in self._hosts):
@@ -46,11 +46,11 @@ class OwnResets:
         return found
 
     def disbelieves(self, promise: OwnReset) -> bool:
-        """Whether the configured time is too short for a node's watchdog, so that it does not count."""
+        """Return whether fencing-watchdog-timeout is too short for a node's watchdog and is therefore overridden."""
         return 0 < self._wanted_ms < FACTOR * promise.watchdog_ms
 
     def down_at(self, target: str, life: int) -> Milliseconds:
-        """When a node that is gone is certain to have reset itself. Raises NotCertain."""
+        """Return the time at which a lost node has certainly reset itself. Raises NotCertain."""
         found = self.promised(target, life)
         if found.without_since is None:
             raise NotCertain("it resets itself, but here is no majority of at least three nodes that could rely on it")

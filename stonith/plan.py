@@ -1,4 +1,4 @@
-"""The steps that fence a target: alternatives in order, each a sequence that has to succeed as a whole."""
+"""Plan how to fence a target, as an ordered list of alternatives that each consist of device actions."""
 
 from collections.abc import Mapping
 
@@ -9,7 +9,7 @@ from stonith.metadata import FenceAgentMetadata
 
 
 class DeviceStep(msgspec.Struct, frozen=True):
-    """One action on one device. Where it may fail, the node is down already and only stays off."""
+    """One action on one device. A step with `may_fail` only powers an already fenced node back on."""
 
     device: Device
     action: FenceAction
@@ -25,12 +25,11 @@ def alternatives(
     levels: list[TopologyLevel] | None,
     metadata: Mapping[str, FenceAgentMetadata],
 ) -> list[Alternative]:
-    """All ways to do `action` to `target`, the one to be tried first at the front.
+    """Return the alternative step sequences for an action, in the order in which to try them.
 
-    `usable` are the devices that can fence the target, in the document's order; `metadata` is by agent. Where it has
-    `levels` (those of `topology.levels_for`) only they count: each one is an alternative, in their order, and one that
-    names a device that is not usable is left out. Otherwise (None) each device is an alternative, by priority, then in
-    the document's order.
+    `usable` lists the devices that can fence the target, and `metadata` is keyed by agent. If the target has `levels`,
+    each level whose devices are all usable is one alternative. Otherwise each device is one, ordered by priority and
+    then by configuration order.
     """
     return [_sequence(devices, action, metadata) for devices in device_sets(usable, levels)]
 
@@ -46,9 +45,9 @@ def device_sets(usable: list[Device], levels: list[TopologyLevel] | None) -> lis
 
 
 def unfencing(usable: list[Device], metadata: Mapping[str, FenceAgentMetadata]) -> Alternative:
-    """The steps that give a node back what devices took from it; none where no device takes anything but power.
+    """Return the steps that restore a node's storage or network access, or an empty tuple if no device needs that.
 
-    All of them, whatever the levels say: each opens the way to other disks or ports, and the node needs all of these.
+    All unfencing devices are included regardless of the topology, because each controls different disks or ports.
     """
     return tuple(
         DeviceStep(device, "on")
@@ -58,10 +57,10 @@ def unfencing(usable: list[Device], metadata: Mapping[str, FenceAgentMetadata]) 
 
 
 def _sequence(devices: list[Device], action: FenceAction, metadata: Mapping[str, FenceAgentMetadata]) -> Alternative:
-    """The steps for devices that all have to act.
+    """Return the steps that perform an action with all the given devices.
 
-    A reboot with several devices is off with all, then on with those that may: rebooting one power supply after the
-    other would leave the node running all the time. A device that can't reboot is switched off, and stays so.
+    A reboot with several devices switches all of them off and then on, because rebooting redundant power supplies one
+    at a time would leave the node running. A device that cannot reboot leaves the node off.
     """
     if action != "reboot" or (len(devices) == 1 and _can_reboot(devices[0], metadata)):
         return tuple(DeviceStep(device, action) for device in devices)
@@ -76,10 +75,10 @@ def _can_reboot(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> b
 
 
 def _comes_back(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
-    """Whether a reboot with this device ends with the node switched on.
+    """Return whether a reboot should switch this device back on.
 
-    Not where the configuration says that a reboot is to be off, nor where the agent can't reboot: its `on` is no part
-    of fencing then. Where `on` is unfencing the victim would have its disks back while its services start elsewhere.
+    It should not if reboot is configured as off, or if the agent cannot reboot. Nor should it if `on` is unfencing,
+    which would restore the target's disk access while its resources start elsewhere.
     """
     known = metadata[device.agent]
     if known.on_is_unfencing or device.command("reboot").lower() in MEANS_OFF:

@@ -1,4 +1,4 @@
-"""The agents that are running for the fencer, and how they ended."""
+"""Queue and track the fencer's agent calls."""
 
 from dataclasses import dataclass
 from typing import Literal
@@ -10,7 +10,7 @@ from stonith.device import AgentAction, Device
 from stonith.events import KillAgent, RunAgent
 
 GUARD_MS = 5_000
-"""How much longer than an agent's timeout its answer is waited for; then the executor is taken to have lost it."""
+"""The extra wait beyond an agent's timeout, after which its result is considered lost."""
 
 RunEffect = RunAgent | KillAgent | SetTimer | CancelTimer
 Purpose = Literal["metadata", "query", "look", "act"]
@@ -18,27 +18,27 @@ Purpose = Literal["metadata", "query", "look", "act"]
 
 @dataclass(slots=True)
 class DeviceRun:
-    """An agent that is running, or waits until its device has a free place."""
+    """A fence agent call that is running or waiting for its device to become free."""
 
     number: int
     purpose: Purpose
     device: Device
     action: AgentAction
     job: int
-    """For whom; 0: for everybody (metadata)."""
+    """The job that the call belongs to, or 0 for a shared metadata call."""
     order: RunAgent
     started: Milliseconds | None = None
-    """None while it waits."""
+    """The start time, or None while the call is queued."""
 
     def took_ms(self, now: Milliseconds) -> int:
-        """How long it has been running; what it waited before does not count."""
+        """Return the call's run time, excluding time in the queue."""
         return now - self.started if self.started is not None else 0
 
 
 class DeviceRuns:
-    """Owns the numbers of runs: each is answered, lost or killed once, and an answer to any other means nothing.
+    """Numbers and queues agent calls. Each call ends once, and any later result for it is ignored.
 
-    What is begun waits for its turn on its device: most take one session at a time, and refuse or mix up a second.
+    Calls are queued per device, because most devices reject or mishandle a second session.
     """
 
     def __init__(self) -> None:
@@ -54,14 +54,14 @@ class DeviceRuns:
         parameters: dict[str, str],
         timeout_ms: int,
     ) -> int:
-        """Have an agent run as soon as its device has a free place; the number of the run."""
+        """Queue an agent call and return its run number."""
         self._last += 1
         order = RunAgent(self._last, device.id, device.agent, device.command(action), parameters, timeout_ms)
         self._runs[self._last] = DeviceRun(self._last, purpose, device, action, job, order)
         return self._last
 
     def start(self, now: Milliseconds) -> tuple[list[DeviceRun], list[RunEffect]]:
-        """Start what has waited and may run now: first what fences, then what asks."""
+        """Start the queued calls whose devices are free, giving fencing actions priority over queries."""
         started: list[DeviceRun] = []
         effects: list[RunEffect] = []
         waiting = [run for run in self._runs.values() if run.started is None]
@@ -74,7 +74,7 @@ class DeviceRuns:
         return started, effects
 
     def _has_place(self, device: Device) -> bool:
-        """Whether the device takes one action more; to ask an agent for its metadata is none."""
+        """Return whether a device is below its action limit. Metadata calls do not count."""
         limit = device.action_limit
         busy = [
             run
@@ -84,16 +84,16 @@ class DeviceRuns:
         return limit is None or len(busy) < limit
 
     def metadata_run(self, agent: str) -> int | None:
-        """The run that asks this agent for its metadata, if there is one."""
+        """Return the number of the pending metadata call for an agent, or None."""
         return next((n for n, r in self._runs.items() if r.purpose == "metadata" and r.device.agent == agent), None)
 
     def end(self, number: int) -> tuple[DeviceRun | None, list[RunEffect]]:
-        """A run was answered; None if nobody waits for it any more."""
+        """Remove a finished call and return it with the effects. The call is None if it was already abandoned."""
         run = self._runs.pop(number, None)
         return run, [CancelTimer(_guard(number))] if run is not None else []
 
     def expire(self, number: int) -> tuple[DeviceRun | None, list[RunEffect]]:
-        """A run's guard fired: it is given up."""
+        """Abandon a call whose result did not arrive in time."""
         run = self._runs.pop(number, None)
         return run, [KillAgent(number)] if run is not None else []
 
@@ -102,7 +102,7 @@ class DeviceRuns:
         return [run.number for run in self._runs.values() if run.started is not None]
 
     def kill(self, job: int) -> list[RunEffect]:
-        """Give up everything that runs or waits for a job."""
+        """Cancel all running and queued calls of a job."""
         effects: list[RunEffect] = []
         for number, run in list(self._runs.items()):
             if run.job == job:
@@ -113,7 +113,7 @@ class DeviceRuns:
 
 
 def describe_end(exit_code: int | None, output: str) -> str:
-    """Why a run failed, in few words: what the agent complained of, and its exit code."""
+    """Describe a failed agent call by its error output and exit code."""
     said = complaint(output)
     if exit_code is None:
         return said or "it did not end by itself"

@@ -1,4 +1,4 @@
-"""What sbd writes and reads: its file of settings, and what it tells of a disk."""
+"""Read and edit SBD's configuration file, and parse the output of `sbd dump`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ SETTINGS = f"{this_family().settings}/sbd"
 
 
 def read_settings(text: str) -> dict[str, str]:
-    """The values of a file of `NAME="value"` lines."""
+    """Parse a file of `NAME="value"` lines."""
     found = {}
     for line in text.splitlines():
         try:
@@ -26,7 +26,7 @@ def read_settings(text: str) -> dict[str, str]:
 
 
 def with_settings(text: str, values: Mapping[str, str]) -> str:
-    """The file with other values, each in the line where it was, or at the end."""
+    """Return the text with the given settings replaced in place, or appended if they are new."""
     lines = text.splitlines()
     for name, value in values.items():
         new = f'{name}="{value}"'
@@ -39,10 +39,10 @@ def with_settings(text: str, values: Mapping[str, str]) -> str:
 
 
 def disks_of(settings: Mapping[str, str]) -> tuple[str, ...]:
-    """The disks that sbd reads with these settings."""
+    """Return the disks listed in SBD_DEVICE."""
     return tuple(filter(None, settings.get("SBD_DEVICE", "").split(";")))
 
 
 def timeouts_in(dump: str) -> dict[str, int]:
-    """In seconds, by name, from what `sbd dump` prints; none for a disk that sbd has not written to yet."""
+    """Return the timeouts in the output of `sbd dump`, in seconds. The result is empty for an uninitialised disk."""
     return {name: int(value) for name, value in re.findall(r"Timeout \((\w+)\)\s*: (\d+)", dump)}

@@ -1,7 +1,7 @@
-"""Which levels of the fencing topology mean a node.
+"""Select the fencing topology levels that apply to a node.
 
-Getting this wrong is how a node counts as fenced that still runs: where levels mean it, one of them has to succeed with
-all its devices, and one power supply of two is no success.
+If levels apply, all devices of one level must succeed. Overlooking a level could switch off only one of two power
+supplies and record a running node as fenced.
 """
 
 from __future__ import annotations
@@ -12,14 +12,14 @@ from stonith.device import TopologyLevel, is_same_node
 
 
 class UnreadableLevel(ValueError):
-    """A level that can't be read may mean the node, so that no device is known to be enough for it."""
+    """A level with an invalid pattern might apply to the node, so no single device is known to be sufficient."""
 
 
 def levels_for(target: str, levels: tuple[TopologyLevel, ...]) -> list[TopologyLevel] | None:
-    """The levels of a node in the order in which they are tried; None: it has none, and each device is enough.
+    """Return a node's levels in the order in which to try them, or None if any single device is sufficient.
 
-    Levels that name the node count before those that mean it by a pattern or an attribute, as in Pacemaker.
-    Raises UnreadableLevel.
+    As in Pacemaker, levels that name the node take precedence over those that match by pattern or attribute. Raises
+    UnreadableLevel.
     """
     named = [level for level in levels if level.means == "name" and is_same_node(level.target, target)]
     found = named or [level for level in levels if level.means != "name" and _means(level, target)]
@@ -31,7 +31,7 @@ def levels_for(target: str, levels: tuple[TopologyLevel, ...]) -> list[TopologyL
 
 
 def unreadable(levels: tuple[TopologyLevel, ...]) -> list[str]:
-    """What is wrong with patterns that can't be read, in the document's order."""
+    """Return an error message for each level with an invalid target pattern."""
     return [
         f"the target-pattern '{level.target}' of fencing level {level.index} ({','.join(level.devices)}) "
         f"can't be read: {problem}"
@@ -41,7 +41,7 @@ def unreadable(levels: tuple[TopologyLevel, ...]) -> list[str]:
 
 
 def pattern_problem(pattern: str) -> str:
-    """Why a pattern can't be read; empty for one that can."""
+    """Return the error in a target pattern, or an empty string if it is valid."""
     try:
         posix_pattern(pattern)
     except PatternError as error:
