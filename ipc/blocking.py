@@ -21,7 +21,7 @@ class DaemonUnreachable(Unreachable):
     def __init__(self, path: Path, reason: str) -> None:
         is_starting = path.name != _FIRST_SOCKET and _answers(path.with_name(_FIRST_SOCKET))
         advice = (
-            "it is starting: 'crm cluster wait_for_startup' returns when it is ready"
+            "it is starting; run 'crm cluster wait_for_startup' to wait until it is ready"
             if is_starting
             else "is it started? ('heartbeat start')"
         )

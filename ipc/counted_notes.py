@@ -45,7 +45,7 @@ class CountedNotes:
         told = self._told.pop(cause)
         if told.last is None:
             return
-        text = f"{told.left_out} more times within {PAUSE_S:g} s, the last time: {told.last.text}"
+        text = f"Repeated {told.left_out} more times within {PAUSE_S:g} s, most recently: {told.last.text}"
         self._note(replace(told.last, text=text, fields=told.last.fields | {"times": told.left_out}))
         # If the messages continue, log only another summary.
         self._told[cause] = _Told(count=1 << 30)

@@ -14,7 +14,7 @@ def become_user(uid: int, gid: int, groups: Sequence[int]) -> None:
     Changing the user keeps inheritable capabilities, which a program with file capabilities could regain. no_new_privs
     is needed because the requester may itself be barred from programs such as sudo.
     """
-    assert uid != 0, "root's rights are what is to be given up"
+    assert uid != 0, "the target user must not be root"
     os.setgroups(groups)
     os.setresgid(gid, gid, gid)
     os.setresuid(uid, uid, uid)
@@ -24,4 +24,4 @@ def become_user(uid: int, gid: int, groups: Sequence[int]) -> None:
     arguments = [ctypes.c_ulong(number) for number in (_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)]
     if libc.capset(header, none) or libc.prctl(*arguments):
         code = ctypes.get_errno()
-        raise OSError(code, f"the rights of root can't be given up: {os.strerror(code)}")
+        raise OSError(code, f"cannot drop root privileges: {os.strerror(code)}")

@@ -24,7 +24,7 @@ def secret_path(directories: NodeDirectories, resource: str, name: str) -> Path:
     """Return the path of a secret parameter's file. Raises NoSecret if a name is not a valid file name."""
     for part in (resource, name):
         if not part or "/" in part or "\0" in part or part in (".", ".."):
-            raise NoSecret(f"{part!r} can't be the name of a file")
+            raise NoSecret(f"{part!r} is not a valid file name")
     return directories.state / "secrets" / resource / name
 
 
@@ -43,7 +43,7 @@ def read_secret(directories: NodeDirectories, resource: str, name: str) -> str:
         with path.open("rb") as file:
             data = file.read(BYTES_MAX + 1)
     except OSError as error:
-        raise NoSecret(f"the value of {name} can't be read from {path}: {error.strerror}") from None
+        raise NoSecret(f"cannot read the secret {name} from {path}: {error.strerror}") from None
     if len(data) > BYTES_MAX:
         raise NoSecret(f"{path} is longer than {BYTES_MAX} bytes")
     return data.decode(errors="replace").removesuffix("\n")

@@ -26,9 +26,9 @@ class UnprivilegedClients:
         """Admit a client and limit its request size. Return the reason for a rejection, or an empty string."""
         uid = connection.peer.uid
         if self._open[uid] >= EACH_MAX:
-            refusal = f"user {uid} has {EACH_MAX} connections here already: end one first"
+            refusal = f"user {uid} already has {EACH_MAX} connections to this daemon: close one first"
         elif self._open.total() >= ALL_MAX:
-            refusal = f"{ALL_MAX} connections of users are open here already: try again later"
+            refusal = f"this daemon already has {ALL_MAX} connections from unprivileged users: try again later"
         else:
             self._open[uid] += 1
             connection.take_at_most(QUESTION_BYTES_MAX)

@@ -19,18 +19,23 @@ def main(argv: list[str] | None = None) -> int:
     """Run the daemon until SIGTERM and return its exit code."""
     parser = argparse.ArgumentParser(
         prog="pacekeeper-remoted",
-        description="Run the services that a cluster puts on this machine. On SIGTERM they are moved away first.",
+        description="Run this machine as a remote node, which runs cluster resources but does not vote or store the "
+        "configuration. The daemon runs in the foreground and is normally started by "
+        "pacekeeper-remoted.service. On SIGTERM, it waits for the cluster to move its resources away "
+        "and then exits. SIGHUP reopens the log file. For setup instructions, see 'crm help manual "
+        "remote-nodes'.",
     )
     parser.add_argument(
         "--port",
         type=_port,
         default=os.environ.get(PORT_VARIABLE) or str(DEFAULT_PORT),
-        help=f"the TCP port to which the cluster's nodes connect (default: {PORT_VARIABLE}, else {DEFAULT_PORT})",
+        help=f"TCP port on which to accept connections from cluster nodes (default: ${PORT_VARIABLE}, or "
+        f"{DEFAULT_PORT} if that is not set)",
     )
     parser.add_argument(
         "--after-exit",
         action="store_true",
-        help="used by systemd: stop the services if fencing is off and the daemon has ended without stopping them",
+        help="used by systemd: if fencing is disabled, stop any resources that a crashed daemon left running",
     )
     options, directories = parser.parse_args(argv), NodeDirectories.from_environment()
     return after_exit.run(directories) if options.after_exit else run(directories, options.port)
@@ -38,7 +43,7 @@ def main(argv: list[str] | None = None) -> int:
 
 def _port(text: str) -> int:
     if not (is_number(text) and 0 < int(text) < 1 << 16):
-        raise argparse.ArgumentTypeError(f"'{text}' is no port: give a number from 1 to 65535")
+        raise argparse.ArgumentTypeError(f"'{text}' is not a valid port: expected a number from 1 to 65535")
     return int(text)
 
 

@@ -62,7 +62,7 @@ class BroughtSecrets:
                     stream.write(f"{value}\n".encode())
                 new.replace(path)
         except (OSError, NoSecret) as error:
-            self._note(Note("error", "secrets.failed", f"the secrets of {secrets.resource} can't be kept: {error}"))
+            self._note(Note("error", "secrets.failed", f"cannot store the secrets of {secrets.resource}: {error}"))
 
     def _sweep(self) -> None:
         for resource in self._written - self._needs.needed():

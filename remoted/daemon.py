@@ -186,7 +186,7 @@ class RemoteDaemon:
 
     @property
     def _status(self) -> str:
-        return f"connected to by {self._core.owner}" if self._core.owner else "no node of the cluster is connected"
+        return f"connected to {self._core.owner}" if self._core.owner else "no cluster node is connected"
 
     def _linked(self, stream: LinkStream[Heard]) -> None:
         link = next(self._numbers)
@@ -220,7 +220,11 @@ class RemoteDaemon:
             self._listener.context = change_trust(self._directories.config, order)
         except (ValueError, OSError, UnusableFile) as error:
             return Trusted(str(error)[:300])
-        text = "the members' new authority is the only one" if order.alone else "the members have a new authority"
+        text = (
+            "now trusting only the cluster's new certificate authority"
+            if order.alone
+            else ("added the cluster's new certificate authority")
+        )
         self._log.note(Note("notice", "link.authority", text))
         return Trusted()
 
@@ -233,7 +237,9 @@ class RemoteDaemon:
         self._post(MemberGone(link))
 
     def _stop_asked(self) -> None:
-        self._log.note(Note("notice", "stop.asked", "asked to stop; the cluster moves away what runs here"))
+        self._log.note(
+            Note("notice", "stop.asked", "shutdown requested; waiting for the cluster to move the resources away")
+        )
         notify(self._systemd, "STOPPING=1")
         self._post(StopAsked())
 
@@ -249,7 +255,7 @@ class RemoteDaemon:
     def _broken(self, error: BaseException) -> None:
         """Exit after an internal error. The executor detects the exit and stops all resources."""
         lines = "".join(traceback.format_exception(error))
-        self._log.note(Note("critical", "defect", f"the daemon ends because of a defect: {error!r}\n{lines}"))
+        self._log.note(Note("critical", "defect", f"exiting because of an internal error: {error!r}\n{lines}"))
         if not self._defect.done():
             self._defect.set_result(exit_codes.SOFTWARE)
 
@@ -264,18 +270,25 @@ def run(directories: NodeDirectories, port: int) -> int:
     try:
         make_directory(directories.run, 0o755)
         if is_locked(directories.run / "crmd.lock"):
-            return _refuse(exit_codes.CONFIG, "this machine runs as a member of a cluster, and can't be both")
+            return _refuse(
+                exit_codes.CONFIG, "this machine is running as a cluster member and cannot also be a remote node"
+            )
         if take_lock(directories.run / LOCK) is None:
-            return _refuse(exit_codes.TRY_AGAIN, f"it runs already, with {directories.run}")
+            return _refuse(
+                exit_codes.TRY_AGAIN, f"another instance is already using the run directory {directories.run}"
+            )
         make_directory(directories.log, 0o750)
         os.close(open_output(directories.log / LOG))
     except OSError as error:
-        return _refuse(exit_codes.CANNOT_CREATE, f"{error.filename} can't be written: {error.strerror}")
+        return _refuse(exit_codes.CANNOT_CREATE, f"cannot write {error.filename}: {error.strerror}")
     try:
         bound = bind(port)
     except OSError as error:
-        text = f"port {port} can't be used ({os.strerror(error.errno or 0)})"
-        return _refuse(exit_codes.UNAVAILABLE, f"{text}: stop pacemaker_remote if that runs, or name another by --port")
+        text = f"cannot listen on port {port} ({os.strerror(error.errno or 0)})"
+        return _refuse(
+            exit_codes.UNAVAILABLE,
+            f"{text}: stop pacemaker_remote if it is running, or choose another port with --port",
+        )
     with bound:
         return _run_with_log(directories, directories.log / LOG, bound, context)
 

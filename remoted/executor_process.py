@@ -114,7 +114,7 @@ class ExecutorProcess:
             async with self._talking:
                 if self._emptying is not None and how in _ENDS:
                     return _ENDS[how]
-            self._note(Note("error", "process.died", f"lrmd has ended ({how}), and is started again"))
+            self._note(Note("error", "process.died", f"lrmd has exited ({how}); restarting it"))
             pause_s = FIRST_PAUSE_S if time.monotonic() - began > LONGEST_PAUSE_S else min(2 * pause_s, LONGEST_PAUSE_S)
             await asyncio.sleep(pause_s)
 
@@ -132,7 +132,7 @@ class ExecutorProcess:
     async def _kill_when_it_hangs(self, pid: int) -> None:
         """Kill the executor if it hangs. Its resources keep running, and the next executor takes them over."""
         await self._watch.until_it_hangs(self.send)
-        self._note(Note("error", "process.hangs", "lrmd does not answer; it is killed and started again"))
+        self._note(Note("error", "process.hangs", "lrmd is not responding; killing and restarting it"))
         self._children.kill(pid)
 
     def _child_note(self, note: Note) -> None:

@@ -80,7 +80,7 @@ class MemberListener:
                 ssl_shutdown_timeout=SHUTDOWN_S,
             )
         except OSError as error:
-            text = f"{address.removeprefix('::ffff:')} has shown no certificate of this cluster: {trouble_of(error)}"
+            text = f"{address.removeprefix('::ffff:')} did not present a valid cluster certificate: {trouble_of(error)}"
             self._notes.tell("stranger", Note("warning", "link.stranger", text))
         else:
             self._linked(stream)

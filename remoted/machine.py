@@ -109,7 +109,7 @@ class RemoteMachine:
                 self._heard(event)
             case MemberGone(link):
                 if self._owner is not None and self._owner.link == link:
-                    self._note("warning", "owner.lost", f"the link to {self.owner} has ended")
+                    self._note("warning", "owner.lost", f"lost the connection to {self.owner}")
                     self._disown("")
             case LifeBegan(life):
                 self._node = LocalExecutor(self._outbox, "remoted", RESEND_MS)
@@ -173,19 +173,19 @@ class RemoteMachine:
     def _claimed(self, link: int, claim: Claim) -> None:
         member, owner = claim.standing.member, self._owner
         if self._emptying:
-            self._refuse(link, f"it is stopping what it runs: {self._emptying}")
+            self._refuse(link, f"it is stopping its resources: {self._emptying}")
             return
         if owner is not None and self._now < owner.heard_at + owner.silence_ms:
             if claim.node != owner.node:
-                self._refuse(link, f"it is connected to as {owner.node}, by {self.owner}")
+                self._refuse(link, f"it is already connected to {self.owner} under the name {owner.node}")
                 return
             if not prevails(claim, owner.standing):
-                self._refuse(link, f"it belongs to {self.owner}, which lives and is heard there")
+                self._refuse(link, f"it is controlled by {self.owner}, which is still connected to it")
                 self._tell(Rival(member))
                 return
-        self._disown(f"it belongs to {member} now")
+        self._disown(f"it is now controlled by {member}")
         self._owner = _Owner(link, claim.node, claim.standing, claim.silence_ms, self._now)
-        self._note("notice", "owner", f"{member} is the owner, in view {claim.standing.view}")
+        self._note("notice", "owner", f"{member} now controls this remote node (membership {claim.standing.view})")
         self._out.append(OwnerChanged(link, claim.node))
         if self._stopping:
             self._out.append(SetTimer(STOP_TIMER, Milliseconds(self._now + STOP_OWNED_MS)))
@@ -224,7 +224,7 @@ class RemoteMachine:
             if current:
                 self._node.recorder.recorded(order.keys)
         elif isinstance(order, WasFenced):
-            self._empty("the cluster counts it as fenced")
+            self._empty("the cluster has recorded it as fenced")
         elif current:
             self._node.order(replace(order, stamp=_STAMP))
 
@@ -302,8 +302,8 @@ class RemoteMachine:
             self._end(leave_running=False)
 
     def _empty(self, reason: str) -> None:
-        self._note("critical", "machine.empties", f"Everything on this machine is stopped: {reason}")
-        self._disown(f"it is stopping what it runs: {reason}")
+        self._note("critical", "machine.empties", f"Stopping all resources on this node: {reason}")
+        self._disown(f"it is stopping its resources: {reason}")
         self._set_lease(REVOKED_LEASE)
         self._stop_executor(EmptyExecutor(reason, ends=self._stopping))
 
@@ -312,7 +312,7 @@ class RemoteMachine:
         if not leave_running:
             self._set_lease(REVOKED_LEASE)
         leave = self._node.active.names() if leave_running else ()
-        self._stop_executor(EmptyExecutor("its cluster software is stopped", leave, ends=True))
+        self._stop_executor(EmptyExecutor("pacekeeper-remoted is shutting down", leave, ends=True))
 
     def _stop_executor(self, effect: EmptyExecutor) -> None:
         self._emptying = effect.reason

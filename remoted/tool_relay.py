@@ -79,7 +79,7 @@ class ToolRelay:
         """Serve one tool until it disconnects."""
         if not await _is_permitted(connection):
             connection.take_at_most(REQUEST_BYTES_MAX)
-            text = f"on a remote node only {those_who_may(Deed.ACT_FOR)} may ask the cluster"
+            text = f"on a remote node, only {those_who_may(Deed.ACT_FOR)} may use the cluster tools"
             if (payload := await connection.receive()) is not None:
                 connection.send(encode(Failed(number_of(payload), exit_codes.INSUFFICIENT_PRIVILEGES, text)))
             return
@@ -98,16 +98,16 @@ class ToolRelay:
         try:
             request = decode_request(payload)
         except MalformedClientMessage as error:
-            _fail(tool, error.id, exit_codes.PROTOCOL, f"the request is not understood: {error}")
+            _fail(tool, error.id, exit_codes.PROTOCOL, f"malformed request: {error}")
             return
         if len(payload) > REQUEST_BYTES_MAX:
-            text = "nothing so long is taken from a remote node; enter it on a member of the cluster"
+            text = "the request is too large to send from a remote node; run the command on a cluster member"
             _fail(tool, request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
         elif isinstance(request, FromBundle):
             tool.origin = tool.origin or request
             self._pass_on(channel, tool, request)
         elif len(tool.unanswered) >= WAITING_MAX:
-            _fail(tool, request.id, exit_codes.TRY_AGAIN, "too many requests have no answer; wait for them first")
+            _fail(tool, request.id, exit_codes.TRY_AGAIN, "too many requests are pending; wait for their replies first")
         elif self._owner is None and self._holding is None:
             _fail(tool, request.id, exit_codes.DISCONNECT, _NO_OWNER)
         else:
@@ -122,14 +122,14 @@ class ToolRelay:
     def _owner_lost(self, tool: _Tool) -> None:
         for request in list(tool.unanswered.values()):
             if isinstance(request, UpdateAttribute) and (request.value or "").startswith("value+"):
-                text = "the node that was asked is lost; whether it has added to the value is not known"
+                text = "the connection to the cluster was lost; the attribute may or may not have been incremented"
                 _fail(tool, request.id, exit_codes.TIMEOUT, text)
         if tool.watches:
             tool.unanswered.clear()
             tool.connection.close()
 
 
-_NO_OWNER = "no node of the cluster is connected to this machine; 'crm status' on one of them says why"
+_NO_OWNER = "no cluster node is connected to this machine; run 'crm status' on a cluster node to find out why"
 
 
 async def _is_permitted(connection: unix.Connection) -> bool:

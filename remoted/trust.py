@@ -27,6 +27,6 @@ def change_trust(config: Path, order: Trust) -> ssl.SSLContext:
     try:
         trial.load_verify_locations(cadata=order.authority)
     except (ssl.SSLError, ValueError, TypeError):
-        raise ValueError("what it was given is no certificate") from None
+        raise ValueError("the received data is not a certificate") from None
     replace_file(file, authorities, 0o644)
     return machine_context(config)

@@ -115,7 +115,7 @@ class Checkup:
             self._registry.learn(device, reply.exit_code, reply.output)
         except MetadataError as error:
             problem = reply.problem if reply.exit_code is None else str(error)
-            self._tell(device, "", f"its agent does not describe itself: {problem}", reply.took_ms, ok=False)
+            self._tell(device, "", f"cannot read the agent's metadata: {problem}", reply.took_ms, ok=False)
             return
         reply = yield _Question("monitor")
         is_there = reply.exit_code == 0
@@ -130,7 +130,7 @@ class Checkup:
             if reaches is False:
                 continue
             if not self._registry.tells_states(device):
-                text = "its agent tells no states" if is_there else "the device does not answer"
+                text = "the agent does not report power status" if is_there else "the device does not answer"
                 self._tell(device, node, text, 0, ok=is_there)
                 continue
             reply = yield _Question("status", node)
@@ -153,7 +153,7 @@ class Checkup:
         if not self._registry.reaches_by_status(reply.exit_code):
             self._tell(device, node, reply.problem, reply.took_ms, ok=False)
         elif reply.exit_code == OFF and any(is_same_node(node, member) for member in self._members):
-            text = f"it says that {node} is off, and {node} is up: it would switch something else"
+            text = f"it reports that {node} is off although {node} is up, so it would fence the wrong machine"
             self._tell(device, node, text, reply.took_ms, ok=False)
         else:
             self._tell(device, node, "off" if reply.exit_code == OFF else "on", reply.took_ms, ok=True)

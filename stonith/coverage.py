@@ -57,7 +57,7 @@ class DeviceTrouble(msgspec.Struct, frozen=True):
     def sentence(self) -> str:
         """A one-line description of the problem."""
         what = f"fails for {self.target}" if self.target else "does not answer"
-        return f"fencing device {self.device} {what} (asked on {', '.join(self.members)}): {self.text}"
+        return f"fencing device {self.device} {what} (tested from {', '.join(self.members)}): {self.text}"
 
 
 def troubles(answers: Answers, *, only_new: bool = False) -> list[DeviceTrouble]:

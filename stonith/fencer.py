@@ -61,8 +61,8 @@ MAX_WAITING = 256
 """The maximum number of pending requests. Further requests are rejected."""
 MAX_ANSWERED = 64
 """The number of replies to other members that are kept, in case a membership change drops them."""
-_BACK = "it is back in a new life"
-_HELPLESS = "no device here can do it, other members are being asked"
+_BACK = "it has restarted and rejoined the cluster"
+_HELPLESS = "no device on this node can fence the target, and other members are already being tried"
 
 
 class Fencer:
@@ -161,7 +161,7 @@ class Fencer:
         self._own_resets.configure(event)
         for problem in unreadable(event.levels):
             self._note(
-                "error", "fence.level", f"{problem}; nodes that it may mean can't be fenced until it is corrected"
+                "error", "fence.level", f"{problem}; nodes that it might match cannot be fenced until it is corrected"
             )
         for job in self._jobs.values():
             job.outdated = job.stage is not JobStage.QUEUED
@@ -210,7 +210,7 @@ class Fencer:
             job.waiters = [w for w in job.waiters if not (isinstance(w, RemoteWaiter) and w.sender in gone)]
         for job in list(self._jobs.values()):
             if job.stage is JobStage.FORWARDED and job.asked[-1] in gone:
-                self._forward_failed(job, f"{job.asked[-1]}, which was asked to do it, left the cluster")
+                self._forward_failed(job, f"{job.asked[-1]} left the cluster while handling the request")
 
     def _peer_said(self, event: PeerSaid) -> None:
         match event.message:
@@ -227,14 +227,16 @@ class Fencer:
                 job = next((each for each in self._jobs.values() if each.record.key == key), None)
                 expected = job is not None and job.stage is JobStage.FORWARDED
                 if job is None or not expected or job.asked[-1] != event.sender:
-                    self._note("warning", "fence.late", f"the answer of {event.sender} came too late and is ignored")
+                    self._note(
+                        "warning", "fence.late", f"ignoring a fencing result from {event.sender} that came too late"
+                    )
                 elif event.message.ok:
                     self._finish(job, ok=True, device=event.message.device, by=event.sender, reason="")
                 else:
                     self._forward_failed(job, f"on {event.sender}: {event.message.reason}")
             case ResetYourself(life):
                 if life == self._lives.get(self._node):
-                    reason = f"{event.sender} says that it has to, and no device can do it"
+                    reason = f"{event.sender} requested self-fencing because no device can fence this node"
                     self._out.append(ResetOrdered(reason))
 
     def _asked_by_member(self, waiter: RemoteWaiter, message: ForwardRequest) -> None:
@@ -273,10 +275,10 @@ class Fencer:
         why: str = "",
     ) -> None:
         if isinstance(waiter, RemoteWaiter) and is_same_node(target, self._node) and action != "on":
-            self._answer(waiter, target, action, False, "", "a node does not fence itself")
+            self._answer(waiter, target, action, False, "", "a node cannot fence itself")
             return
         if sum(len(job.waiters) for job in self._jobs.values()) >= MAX_WAITING:
-            self._answer(waiter, target, action, False, "", f"{MAX_WAITING} fencing requests are waiting already")
+            self._answer(waiter, target, action, False, "", f"{MAX_WAITING} fencing requests are already pending")
             return
         for job in self._jobs.values():
             same = is_same_node(job.target, target) and job.action == action
@@ -291,7 +293,7 @@ class Fencer:
                     job.life = max(job.life, life)
                     job.by_people = job.by_people or client != CLUSTER
                     self._note(
-                        "notice", "fence.joined", f"{target} is being fenced already",
+                        "notice", "fence.joined", f"{target} is already being fenced",
                         target=target, action=action, client=client,
                     )  # fmt: skip
                 return
@@ -328,7 +330,7 @@ class Fencer:
 
     def _start(self, job: FencingJob) -> None:
         if is_same_node(job.target, self._node) and job.action != "on":
-            job.problems.append("a node does not fence itself")
+            job.problems.append("a node cannot fence itself")
             self._forward(job)
             return
         job.stage = JobStage.GATHERING
@@ -497,9 +499,9 @@ class Fencer:
             self._out += [SendFencer((job.target,), ResetYourself(job.life)), SetTimer(job.reset_timer, limit)]
             return
         job.begun = False  # all earlier attempts have failed by now
-        text = f"{job.target} is lost and resets itself; that is waited for"
+        text = f"Waiting for the lost node {job.target} to be reset by its watchdog"
         if self._own_resets.disbelieves(promise):
-            text += f"; fencing-watchdog-timeout is too short for its watchdog, which takes {promise.watchdog_ms} ms"
+            text += f"; fencing-watchdog-timeout is too short for its watchdog timeout of {promise.watchdog_ms} ms"
         self._note("notice", "fence.own_reset", text, target=job.target)
         self._await_own_reset(job)
 
@@ -510,7 +512,7 @@ class Fencer:
         """Complete the job if the target's watchdog must have fired by now, or set a timer for that time."""
         if self._is_here(job.target):
             if not job.begun or self._is_outlived(job.target, job.life):
-                why = "it is back"
+                why = "it has rejoined the cluster"
                 if self._is_outlived(job.target, job.life):
                     # A restart of the cluster software looks the same as a reboot, so this is no confirmation.
                     why = "it restarted and rejoined before the watchdog timeout, so its reset is unconfirmed"
@@ -553,7 +555,7 @@ class Fencer:
         if run is None:
             # The job has already been answered, so a late success must not count. The cluster may have acted on that
             # reply, and the node may have returned since.
-            self._note("warning", "fence.late", "the answer of a fence agent came too late and is ignored")
+            self._note("warning", "fence.late", "ignoring a fence agent's result that came too late")
             return
         self._settle(run, event.exit_code, event.output, event.errors)
 
@@ -610,7 +612,7 @@ class Fencer:
         try:
             self._device_registry.learn(device, exit_code, output)
         except MetadataError as error:
-            text = f"the metadata of {device.agent} can't be read: {error}"
+            text = f"cannot read the metadata of {device.agent}: {error}"
             self._note("warning", "fence.metadata", text, device=device.id, agent=device.agent)
         for waiting in list(self._jobs.values()):
             if waiting.inquiry is not None and waiting.inquiry.heard(run.number):
@@ -633,7 +635,7 @@ class Fencer:
         elif kind == "forward" and job.stage is JobStage.FORWARDED:
             self._forward_failed(job, f"{job.asked[-1]} did not answer in time")
         elif kind == "reset" and job.stage is JobStage.OWN_RESET and self._is_here(job.target):
-            self._finish(job, ok=False, device="", by=self._node, reason="it was told to reset itself, and did not")
+            self._finish(job, ok=False, device="", by=self._node, reason="it did not reset itself when requested")
         elif kind == "reset" and job.stage is JobStage.OWN_RESET:
             self._await_own_reset(job)
 
@@ -643,9 +645,9 @@ class Fencer:
         if any(is_same_node(member, event.target) for member in self._members):
             # A member is certainly up, so the administrator may have confused two names. Accepting this would start its
             # resources a second time.
-            reason = "it is not down, the cluster hears it; once it is off, say so again"
+            reason = "it is still sending heartbeats. Power it off and retry"
             self._note(
-                "warning", "fence.not_confirmed", f"{event.target} was said to be down, but {reason}",
+                "warning", "fence.not_confirmed", f"Cannot confirm {event.target} as down: {reason}",
                 target=event.target, client=event.client,
             )  # fmt: skip
             self._out.append(FencingDone(event.id, event.target, "off", False, MANUAL, self._node, reason))
@@ -660,11 +662,11 @@ class Fencer:
             FenceRecord(
                 key=self._key(self._last_job), target=event.target, action="off", state=FencingState.SUCCESS,
                 origin=self._node, client=event.client, executed_by=self._node, device=MANUAL, asked_at=wall,
-                completed_at=wall, reason="a person confirmed that it is down", life=life,
+                completed_at=wall, reason="manually confirmed as down", life=life,
             )
         )  # fmt: skip
         self._note(
-            "warning", "fence.confirmed", f"a person confirmed that {event.target} is down; no device checked it",
+            "warning", "fence.confirmed", f"{event.target} was manually confirmed as down; no fencing device verified this",
             target=event.target, client=event.client,
         )  # fmt: skip
         self._out.append(FencingDone(event.id, event.target, "off", True, MANUAL, self._node, "", life))
@@ -689,7 +691,7 @@ class Fencer:
         level: NoteLevel = "notice" if ok or needless else "error"
         what = f"{job.target} was fenced" if ok else f"{job.target} could not be fenced: {reason}"
         if needless:
-            what = f"{job.target} is not fenced: {reason}"
+            what = f"Fencing of {job.target} was cancelled: {reason}"
         self._note(level, "fence.done", what, target=job.target, action=job.action, device=device, by=by)
         for waiter in job.waiters:
             self._answer(waiter, job.target, job.action, ok, device, reason, by, job.life)

@@ -46,7 +46,7 @@ class FencingHistory:
         for record in said.records:
             if record.origin == self._node and not record.state.is_over and record.key not in going_on:
                 # This controller made the request before it restarted, and can no longer report the result.
-                self._give_up(record, "the controller that asked was restarted", now)
+                self._give_up(record, "the controller that requested fencing was restarted", now)
             else:
                 self._put(record)
 
@@ -141,5 +141,5 @@ class FencingHistory:
         """
         over = record.state.has_fenced(record.action) and is_same_node(record.target, self._node)
         if over and record.life and record.life == self._life:
-            by = "a person" if record.device == MANUAL else f"{record.device} on {record.executed_by}"
-            self._out.append(FencedAlive(f"{by} says that this node was fenced, and it was not"))
+            by = "an administrator" if record.device == MANUAL else f"{record.device} on {record.executed_by}"
+            self._out.append(FencedAlive(f"{by} reported this node as fenced, but it is still running"))

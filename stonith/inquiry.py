@@ -70,7 +70,7 @@ class Inquiry:
             return ""
         self._reaches[device.id] = reaches
         failed = not reaches and exit_code != 0
-        return f"asked by {device.id}: {describe_end(exit_code, errors or output)}" if failed else ""
+        return f"querying {device.id} failed: {describe_end(exit_code, errors or output)}" if failed else ""
 
     def _ask_status(self, device: Device) -> None:
         self._asked_status[device.id] = self._asked_status.get(device.id, 0) + 1

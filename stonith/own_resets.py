@@ -39,10 +39,10 @@ class OwnResets:
         if not self._wanted_ms:
             raise NotCertain
         if self._hosts is not None and not any(is_same_node(host, target) for host in self._hosts):
-            raise NotCertain("no watchdog's device names it")
+            raise NotCertain("no fence_watchdog device lists it")
         found = next((each for each in self._nodes if is_same_node(each.name, target) and each.life == life), None)
         if found is None:
-            raise NotCertain("it has not said that a watchdog resets it when it is cut off")
+            raise NotCertain("it has not reported an active watchdog for self-fencing")
         return found
 
     def disbelieves(self, promise: OwnReset) -> bool:
@@ -53,5 +53,5 @@ class OwnResets:
         """Return the time at which a lost node has certainly reset itself. Raises NotCertain."""
         found = self.promised(target, life)
         if found.without_since is None:
-            raise NotCertain("it resets itself, but here is no majority of at least three nodes that could rely on it")
+            raise NotCertain("watchdog fencing requires a majority in a cluster of at least three nodes")
         return Milliseconds(found.without_since + max(self._wanted_ms, FACTOR * found.watchdog_ms))

@@ -116,7 +116,7 @@ def describe_end(exit_code: int | None, output: str) -> str:
     """Describe a failed agent call by its error output and exit code."""
     said = complaint(output)
     if exit_code is None:
-        return said or "it did not end by itself"
+        return said or "the agent did not complete"
     ended = f"exit code {exit_code}"
     return f"{said} ({ended})" if said else ended
 

@@ -26,7 +26,7 @@ def levels_for(target: str, levels: tuple[TopologyLevel, ...]) -> list[TopologyL
     if found:
         return sorted(found, key=lambda level: level.index)
     for problem in unreadable(levels):
-        raise UnreadableLevel(f"{problem}; it may mean {target}, so no single device is enough")
+        raise UnreadableLevel(f"{problem}; it might apply to {target}, so fencing with a single device is unsafe")
     return None
 
 
@@ -34,7 +34,7 @@ def unreadable(levels: tuple[TopologyLevel, ...]) -> list[str]:
     """Return an error message for each level with an invalid target pattern."""
     return [
         f"the target-pattern '{level.target}' of fencing level {level.index} ({','.join(level.devices)}) "
-        f"can't be read: {problem}"
+        f"is invalid: {problem}"
         for level in levels
         if level.means == "pattern" and (problem := pattern_problem(level.target))
     ]
