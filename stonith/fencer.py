@@ -666,7 +666,7 @@ class Fencer:
             )
         )  # fmt: skip
         self._note(
-            "warning", "fence.confirmed", f"{event.target} was manually confirmed as down; no fencing device verified this",
+            "warning", "fence.confirmed", f"{event.target} was manually confirmed as down; no device verified this",
             target=event.target, client=event.client,
         )  # fmt: skip
         self._out.append(FencingDone(event.id, event.target, "off", True, MANUAL, self._node, "", life))

@@ -160,7 +160,7 @@ def _changed(change: FileChange, running: FilesInForce, lock: KeyLock) -> Mappin
         if isinstance(change, AddNode | RemoveNode):
             return {}  # with Corosync, ha.cf does not list the nodes
         if isinstance(change, MoveAddress | SetTimes | MeasureTimes):
-            what = "addresses" if isinstance(change, MoveAddress) else "times"
+            what = "addresses" if isinstance(change, MoveAddress) else "timeouts"
             raise CannotChange(
                 f"with engine corosync, the {what} are set in corosync.conf; change them with 'crm corosync'"
             )

@@ -117,7 +117,7 @@ class Detector:
     def _appear(self, heartbeat: Heartbeat, now: Milliseconds) -> list[DetectorEffect]:
         self._peers[heartbeat.sender.name] = _Peer(heartbeat, now)
         self._live(heartbeat)
-        return [self._timer(heartbeat.sender.name, now), _note_heard(heartbeat, "Heard")]
+        return [self._timer(heartbeat.sender.name, now), _note_heard(heartbeat, "Receiving heartbeats from")]
 
     def _replace(self, peer: _Peer, heartbeat: Heartbeat, now: Milliseconds) -> list[DetectorEffect]:
         effects: list[DetectorEffect] = []
