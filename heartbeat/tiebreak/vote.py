@@ -66,11 +66,7 @@ class ArbitersVote:
 
     @property
     def is_dispensed_with(self) -> bool:
-        """Whether both nodes have agreed to operate without the arbiter."""
-        return self._goes_without()
-
-    def _goes_without(self) -> bool:
-        """Return whether both nodes operate without the arbiter. A peer with no arbiter configured always does."""
+        """Whether both nodes operate without the arbiter. A peer with no arbiter configured always does."""
         mine = self.stance != COUNTS_ON_ARBITER or not self._claim_heard
         return mine and self._other in (NO_ARBITER, WITHOUT_ARBITER)
 
@@ -78,7 +74,7 @@ class ArbitersVote:
         """Return the state of the vote, for a view that does not include the peer."""
         if not self.configured or self._other == NO_ARBITER:
             return "needless"
-        if self._state == "open" and self._goes_without():
+        if self._state == "open" and self.is_dispensed_with:
             return "needless"
         return self._state
 
