@@ -7,6 +7,7 @@ import select
 import shutil
 import subprocess
 import sys
+import textwrap
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -54,6 +55,30 @@ KEEP_VARIABLE = "PACEKEEPER_KEEP"
 KEPT_VARIABLES = ("PATH", "LANG", "LC_ALL", "TZ", "HOME", "USER", "LOGNAME", "OCF_ROOT", "NOTIFY_SOCKET")
 """The variables that the daemon inherits besides PACEKEEPER_*. Resources must not depend on the caller's shell."""
 
+ACTION_HELP = {
+    "start": "Validate the configuration, start the cluster daemons and join the cluster. "
+    "Corosync is started too if ha.cf selects it.",
+    "stop": "Move this node's resources to other nodes, leave the cluster and stop the daemons. "
+    "Unmanaged resources keep running.",
+    "restart": "Stop and start the node. Nothing is stopped if the configuration is invalid or the restart is unsafe.",
+    "reload": "Apply changes to ha.cf and authkeys without a restart, and list the changes that require one.",
+    "force-reload": "The same as restart, for compatibility with init scripts.",
+    "try-restart": "Restart the node only if it is running.",
+    "status": "Show the membership (view), quorum, the peers reachable on each link, and the state of the daemons.",
+    "check": "Validate ha.cf, authkeys and haresources without changing anything. "
+    "On a running node, also compare ha.cf with the other nodes.",
+    "arbiter": "Run the tiebreaker for a two-node cluster. Use a third machine that has a copy of authkeys.",
+    "after-exit": "Stop any resources left running after all cluster processes were killed. systemd runs this action.",
+}
+EXIT_HELP = {
+    str(OK): "Success.",
+    str(FAILED): "The action failed.",
+    str(INVALID_ARGUMENT): "An argument is invalid.",
+    str(NOT_RUNNING): "The node is not running (status).",
+    str(NO_PERMISSION): "Permission denied.",
+    str(NOT_CONFIGURED): "The configuration is invalid, or the reload was rejected.",
+    str(NOTHING_TO_RELOAD): "The node is not running (reload).",
+}
 BASES = {
     "majority": "majority",
     "two_node": "two-node rule",
@@ -118,15 +143,14 @@ class _Parser(argparse.ArgumentParser):
 
 def _parser() -> argparse.ArgumentParser:
     parser = _Parser(
-        prog="heartbeat", description="Start, stop and look at this node of the cluster.", allow_abbrev=False
+        prog="heartbeat",
+        usage="heartbeat ACTION [OPTION...]",
+        description="Start, stop or query the cluster software on this node.\n\nactions:\n" + _help_table(ACTION_HELP),
+        epilog=f"exit status:\n{_help_table(EXIT_HELP)}\n\nFor the configuration file, see 'crm help manual ha-cf'.",
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+        allow_abbrev=False,
     )
-    actions = ("start", "stop", "restart", "reload", "force-reload", "try-restart", "status", "check", "arbiter")
-    text = (
-        "check: only check ha.cf, authkeys and haresources; reload: take ha.cf and authkeys as they are now; "
-        "arbiter: decide from here between the two nodes of a cluster; "
-        "after-exit: used by systemd to stop the resources of a node whose processes were all killed"
-    )
-    parser.add_argument("action", choices=(*actions, "after-exit"), help=text)
+    parser.add_argument("action", choices=tuple(ACTION_HELP), metavar="ACTION", help="one of the actions listed above")
     parser.add_argument("--foreground", action="store_true", help="with start: run the daemon in the foreground")
     parser.add_argument(
         "-F",
@@ -172,6 +196,14 @@ def _parser() -> argparse.ArgumentParser:
         help="with arbiter: UDP port to listen on; must match udpport in the cluster's ha.cf (default: 694)",
     )
     return parser
+
+
+def _help_table(rows: dict[str, str]) -> str:
+    width = max(map(len, rows)) + 4
+    return "\n".join(
+        textwrap.fill(text, 79, initial_indent=f"  {name}".ljust(width), subsequent_indent=" " * width)
+        for name, text in rows.items()
+    )
 
 
 def _port(word: str) -> int:
