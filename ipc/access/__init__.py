@@ -1,0 +1,1 @@
+"""Access control: client credentials, the permission table, dropping privileges and handling secrets."""

@@ -1,0 +1,1 @@
+"""A node's directories, file permissions and atomic writes."""

@@ -1,0 +1,1 @@
+"""Structured log records, rate limiting, syslog output and log rotation."""

@@ -1,0 +1,1 @@
+"""Operating system services: reboot, process priority, ICMP echo and distribution detection."""

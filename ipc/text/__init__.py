@@ -1,0 +1,1 @@
+"""Text helpers for integers, encodings, XML escaping and error messages."""

@@ -1,0 +1,1 @@
+"""Communication between local processes: Unix sockets, framing, decoding and client limits."""
