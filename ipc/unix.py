@@ -66,7 +66,7 @@ class Connection:
         return sum(map(len, self._unsent)) + self._writer.transport.get_write_buffer_size()
 
     async def drain(self) -> None:
-        """Wait until the queue is short again, for senders that can wait."""
+        """Wait until the send buffer has drained, to apply backpressure to the sender."""
         self._flush()
         with contextlib.suppress(ConnectionError):
             await self._writer.drain()

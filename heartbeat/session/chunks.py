@@ -155,7 +155,7 @@ class InboundStream:
         return True
 
     def is_broken_in(self, view: int) -> bool:
-        """Whether messages of this view were lost here, so that no later one of it may be delivered."""
+        """Return whether a message of this view was dropped, which forbids delivering the view's later messages."""
         return view <= self._broken_view
 
     def release(self, view: int) -> list[bytes]:

@@ -28,7 +28,7 @@ class Chunk(msgspec.Struct, frozen=True, tag="c", array_like=True):
     view: int
     """The view that the message was sent in."""
     last: bool
-    """The message is complete with this chunk."""
+    """Whether this chunk completes the message."""
     cut: bool
     """Whether the message was aborted because its view ended. The receiver discards its earlier chunks."""
     ack: int
