@@ -333,7 +333,7 @@ def _check(options: argparse.Namespace, directories: NodeDirectories, *, quiet: 
         whose = (
             "for engine corosync" if checked.config.engine == "corosync" else f"of {len(checked.config.nodes)} nodes"
         )
-        _say(f"{directories.config}: the configuration {whose} can be used")
+        _say(f"{directories.config}: the configuration {whose} is valid")
     return OK
 
 

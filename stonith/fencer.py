@@ -309,7 +309,7 @@ class Fencer:
         self._jobs[number] = job
         if job.local:
             self._history.keep(record)
-        text = f"{target} is to be fenced{': ' if why else ''}{why}"
+        text = f"Fencing of {target} requested{': ' if why else ''}{why}"
         self._note("notice", "fence.asked", text, target=target, action=action, client=client)
 
     def _start_what_can(self) -> None:

@@ -200,7 +200,7 @@ class _Parser:
                 words.append(value)
             if comment:
                 if value:
-                    text = f"{words[0]}: a comment begins in the middle of a word; the word ends there"
+                    text = f"{words[0]}: '#' in the middle of a word begins a comment; the rest of the line is ignored"
                     self.report("warning", number, text, expected="a space before #")
                 break
         text = " ".join(words)

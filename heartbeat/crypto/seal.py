@@ -75,7 +75,7 @@ class _MacSeal:
 
     def open(self, sequence: int, header: bytes, sealed: bytes) -> bytes:
         if len(sealed) < self._size:
-            raise BadSeal("too short for its digest")
+            raise BadSeal("the packet is too short to contain a digest")
         payload = sealed[: -self._size]
         try:
             self._mac(sequence, header, payload).verify(sealed[-self._size :])
@@ -115,7 +115,7 @@ class _CrcSeal:
 
     def open(self, sequence: int, header: bytes, sealed: bytes) -> bytes:
         if len(sealed) < _CRC.size:
-            raise BadSeal("too short for its checksum")
+            raise BadSeal("the packet is too short to contain a checksum")
         payload = sealed[: -_CRC.size]
         if self._crc(sequence, header, payload) != sealed[-_CRC.size :]:
             raise BadSeal("wrong checksum")

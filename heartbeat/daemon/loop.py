@@ -229,7 +229,7 @@ class HeartbeatDaemon(LayerShell[Event, SendDatagram | AskArbiter]):
         since = Milliseconds(now - self._config.deadtime)
         links = [
             LinkStatus(
-                link.name + (" (until no node needs it)" if link.retired else ""),
+                link.name + (" (removed from ha.cf; open until no node needs it)" if link.retired else ""),
                 link.peers_heard(since),
                 link.narrow_paths(),
                 ((self._place.name, link.local), *((name, last.address) for name, last in link.heard.items())),
