@@ -21,8 +21,8 @@ from tests.unit.console.served import served
 SCREENSHOTS = (
     ("console-well.png", HEALTHY, "/", "header", "details.well"),
     ("console-broken.png", monitored(SICK), "/", "header", ".trouble"),
-    ("user/images/console-graph.png", SHOP, "/graph", "h1", ".graphs"),
-    ("user/images/console-availability.png", SHOP, "/history/incidents", "h2", "figure:last-of-type"),
+    ("console-graph.png", SHOP, "/graph", "h1", ".graphs"),
+    ("console-availability.png", SHOP, "/history/incidents", "h2", "figure:last-of-type"),
 )
 """For each image: its file, CIB and page, and selectors for the first and last element to include."""
 PADDING = 10
@@ -45,7 +45,7 @@ def main() -> int:
                 top = max(0, window.tell(f"document.querySelector('{first}').getBoundingClientRect().top") - PADDING)
                 bottom = window.tell(f"document.querySelector('{last}').getBoundingClientRect().bottom") + PADDING
                 clip = {"x": 0, "y": top, "width": DESK, "height": bottom - top, "scale": 1}
-                image = Path(__file__).parent / name
+                image = Path(__file__).parent / "user/images" / name
                 image.write_bytes(base64.b64decode(window.do("Page.captureScreenshot", clip=clip)["data"]))
                 window.close()
                 while console.sight().streams:
