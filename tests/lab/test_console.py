@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import re
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -31,6 +33,21 @@ def machine(tmp_path: Path) -> Iterator[Machine]:
         yield machine
     finally:
         machine.close()
+
+
+@pytest.mark.long(seconds=25, watches=("docs/user/rest-api.md",))
+@pytest.mark.skipif(shutil.which("jq") is None, reason="jq is not installed")
+def test_the_rest_api_examples_run_unchanged(machine: Machine) -> None:
+    machine.run("crm", "-w", "configure", "primitive", "web", "ocf:pacekeeper:Dummy")
+    machine.run("crm", "console", "enable")
+    machine.run("sh", "-c", "echo secret | crm cluster remote password alice")
+    page = (Path(__file__).parents[2] / "docs/user/rest-api.md").read_text()
+    script = "".join(re.findall(r"```sh\n(.*?)```", page, re.DOTALL))
+    ran = machine.run("sh", "-ec", f"cd /run\n{script}")
+    assert ran.returncode == 0, ran.stderr
+    assert '"findings"' in ran.stdout
+    assert "web is stopped on node1" in ran.stdout
+    wait_for("web is disabled", lambda: "target-role=Stopped" in machine.run("crm", "configure", "show", "web").stdout)
 
 
 def test_the_console_survives_a_cluster_restart(machine: Machine) -> None:

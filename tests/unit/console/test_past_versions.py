@@ -117,7 +117,7 @@ def test_undo_conflicts_name_the_later_change_and_user(alpha: Node) -> None:
     assert [(one["object"], one["by"][0]["version"]) for one in found["in_the_way"]] == [("db-on-beta", "0.4")]
     refused = alpha.get("/act?action=version.take-back&name=0.2")
     assert refused.status_code == 422
-    assert "was changed again since" in refused.text
+    assert "because a later change modified" in refused.text
     assert alpha.cib.read_text() == before
     assert "Done" in order(alpha, "/history/versions/0.4", "Undo this change")
     assert "Done" in order(alpha, "/history/versions/0.2", "Undo this change")
