@@ -8,7 +8,7 @@ listed from the lowest layer to the highest. A layer never imports a higher one.
     tree          the XML tree; the only layer that imports lxml               `document`
     patches       differences between versions                                 `patchset`
     typed         typed views and request builders for daemons and tools       `configuration`, `status`, `settings`
-    grammar       schema validation and its error messages                     `schema`
+    validation    schema validation and its error messages                     `schema`
     upgrade       conversion to newer schema versions
     checking      semantic checks of a valid configuration                     `checks`
     access        access control lists (ACLs)
