@@ -96,7 +96,7 @@ class PatchError(CibError):
 
 
 class SchemaError(CibError):
-    """The result would not be a valid configuration; `reports` says what is wrong and where."""
+    """The configuration would be invalid. `reports` lists the errors and their positions."""
 
     rc = exit_codes.CONFIG
 

@@ -202,7 +202,7 @@ def _check_feature_set(document: Document) -> None:
 
 
 def _section_of(document: Document, entry: JournalEntry) -> str:
-    """Return `configuration`, `status`, or `cib` for a change of the root's attributes or its other children."""
+    """Return the top-level section that a journal entry affects, or `cib` for the root's own attributes."""
     if isinstance(entry, AttributesChanged):
         node = entry.element
     elif isinstance(entry, Inserted):

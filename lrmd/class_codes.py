@@ -14,7 +14,7 @@ from lrmd.messages import OcfExit
 _LSB_STATUS = {0: OcfExit.OK, 1: OcfExit.NOT_RUNNING, 2: OcfExit.NOT_RUNNING, 3: OcfExit.NOT_RUNNING}
 """LSB status codes. 1 and 2 (dead, with a pid or lock file) count as not running, and 4 is unknown."""
 _LSB_INSTALLED = {150: OcfExit.NOT_INSTALLED, 151: OcfExit.PERMISSION}
-"""From the range that the LSB leaves to applications; Pacemaker gives them these meanings."""
+"""Application-specific LSB status codes, with the meanings that Pacemaker gives them."""
 
 _STOPPED = re.compile(r"\bnot\b.*running|stopped", re.IGNORECASE | re.DOTALL)
 """Allows text between the words, as in `not currently running`."""

@@ -184,5 +184,5 @@ def _data(element: Element) -> Pattern:
 
 @cache
 def cib_grammar(claim: str) -> Grammar:
-    """Return the grammar of a version, such as `pacemaker-3.9`."""
+    """Return the parsed schema for a version, such as `pacemaker-3.9`."""
     return Grammar(schemas.file_of(claim))

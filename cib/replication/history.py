@@ -178,11 +178,11 @@ def start(version: CibVersion, digest: str) -> HistoryPoint:
 
 
 class HistoryError(ValueError):
-    """Bytes that are no history record."""
+    """The data is not a valid history record."""
 
 
 class _Record(msgspec.Struct, frozen=True):
-    """The form in the file: a format number first, so that a later one is recognised."""
+    """A serialised history, with a format number so that newer formats can be detected."""
 
     format: int
     point: HistoryPoint
@@ -192,12 +192,12 @@ _FORMAT = 1
 
 
 def encode(point: HistoryPoint) -> bytes:
-    """Return the record as it stands in the sidecar file: JSON, one line."""
+    """Serialise a history as one line of JSON."""
     return msgspec.json.encode(_Record(_FORMAT, point)) + b"\n"
 
 
 def decode(data: bytes) -> HistoryPoint:
-    """Read a record; raises `HistoryError`."""
+    """Parse the output of `encode`. Raise `HistoryError` if it is invalid."""
     try:
         record = from_json(data, _Record)
     except msgspec.MsgspecError as error:

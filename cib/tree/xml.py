@@ -16,7 +16,7 @@ from lxml import etree
 from cib.errors import InvalidRequestError, ParseError
 from cib.tree.xpath_cost import CostGuard, CostlyExpression, is_costly
 from cib.values.element import described as described
-from cib.values.element import name_of as name_of  # elements that can be changed have a name as well
+from cib.values.element import name_of as name_of  # Re-exported.
 from ipc.limits import LARGEST_MIB, MIB
 
 Element: TypeAlias = etree._Element  # noqa: SLF001 - lxml has no public name for the type of its elements

@@ -38,7 +38,7 @@ class Duration(msgspec.Struct):
 
 
 class DatePattern(msgspec.Struct):
-    """A `date_spec`: for each unit that is given the range of values (low, high) that match."""
+    """A parsed `date_spec`, with the matching (low, high) range of each unit that it specifies."""
 
     ranges: tuple[tuple[str, int | None, int | None], ...]
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from cib.values.attribute_names import (
-    VERSION_ATTRIBUTES as VERSION_ATTRIBUTES,  # a part of this module for who loads it
+    VERSION_ATTRIBUTES as VERSION_ATTRIBUTES,  # Re-exported.
 )
 
 

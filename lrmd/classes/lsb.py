@@ -1,4 +1,4 @@
-"""Class lsb: init scripts in the directories of PACEKEEPER_LSB_DIRS (colons between them), then in /etc/init.d."""
+"""The lsb class: init scripts in PACEKEEPER_LSB_DIRS (a colon-separated list) or /etc/init.d."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path

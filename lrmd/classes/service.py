@@ -1,6 +1,6 @@
-"""Class service: the init script of that name, else the systemd unit, whichever the node has.
+"""The service class, which uses the named init script if it exists and the systemd unit otherwise.
 
-Source: Pacemaker Explained, "System Services", for the order.
+Source: Pacemaker Explained, "System Services", for the precedence.
 """
 
 from collections.abc import Iterator
