@@ -378,7 +378,10 @@ def _kinds_of_ids(document: Document) -> dict[str, str]:
 
 def _check_reference(constraint: Element, wanted: str | None, kinds: dict[str, str]) -> Iterable[Report]:
     if wanted is not None and wanted not in kinds:
-        text = f"there is no resource, template or tag '{wanted}'; the constraint is ignored"
+        text = (
+            f"there is no resource, template or tag '{wanted}', so the constraint is ignored. Correct it, or "
+            f"remove it with 'crm configure delete {constraint.get('id')}'"
+        )
         yield _report("constraint.reference", "error", text, constraint)
 
 
