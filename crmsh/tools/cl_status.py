@@ -205,7 +205,7 @@ def _client(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> in
     node, client = words[:2]
     is_online = client in _PROCESSES and cluster.state(node) == "active"
     if node == cluster.status.node:
-        is_online = dict(cluster.status.processes).get(client, "").startswith("attached")
+        is_online = dict(cluster.status.processes).get(client, "").startswith("running (")
     return _say(call, "online" if is_online else "offline", f"{client} on {node} is")
 
 
