@@ -87,6 +87,8 @@ class NodePart:
                     file.write(f"{self._masking.text(line)}\n")
         except PermissionError as error:
             self.problems.append(f"{error.filename} cannot be read by this user")
+        except Failure as failure:
+            self.problems.append(failure.text)
 
     def _inputs(self) -> None:
         kept = self._directories.state / INPUTS
