@@ -10,18 +10,48 @@ from typing import NoReturn
 from crmsh.caller.frame import leave
 from host.commands import COMMANDS, ON_THIS_MACHINE, TOOLS
 from ipc import exit_codes
+from ipc.version import VERSION
 
 GARBAGE = 50_000
 """The garbage collection threshold. Most commands exit before they reach it."""
+_OVERVIEW = """\
+pacekeeper - run a command of the Pacekeeper cluster manager
+
+Usage: pacekeeper COMMAND [ARGUMENT...]
+       pacekeeper --help | --version
+
+To create a cluster, run 'crm cluster init'. For the manual, run 'crm help manual'.
+For the options of a command, run 'pacekeeper COMMAND --help'.
+
+Commands for this machine:
+  install       install the systemd units, accounts and command names
+  uninstall     stop the node and undo 'install'
+  place         make crm, cibadmin and the other names run Pacekeeper's tools
+  take-back     undo 'place' and restore the other packages' commands
+  reopen-logs   make the daemons reopen their log files
+  console       run the web console in the foreground
+
+The following commands are also installed under their own names. The prefix
+'pacekeeper' selects Pacekeeper's version if another package has the same name.
+"""
+
+
+def overview() -> str:
+    """Return the text of `pacekeeper --help`."""
+    names = [f"{name:<24}" for name in sorted(COMMANDS)]
+    return _OVERVIEW + "".join(f"  {''.join(names[at : at + 3]).rstrip()}\n" for at in range(0, len(names), 3))
 
 
 def main() -> NoReturn:
     """Run the command named by the first argument, and exit with its status."""
     sys.argv = sys.argv[1:]
+    if sys.argv[:1] in (["--help"], ["-h"], ["help"], ["--version"]):
+        sys.stdout.write(f"Pacekeeper {VERSION}\n" if sys.argv[0] == "--version" else overview())
+        leave(exit_codes.OK)
     known = COMMANDS | ON_THIS_MACHINE
     if not sys.argv or sys.argv[0] not in known:
         wrong = f"unknown command '{sys.argv[0]}'" if sys.argv else "a command is missing"
-        sys.stderr.write(f"pacekeeper: {wrong}: expected one of {', '.join(sorted(known))}\n")
+        sys.stderr.write(f"pacekeeper: {wrong}: run 'pacekeeper --help' to list the commands\n")
         leave(exit_codes.USAGE)
     be_known_as(sys.argv[0])
     if sys.argv[0] in TOOLS or sys.argv[0] == "crm":
