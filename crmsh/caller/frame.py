@@ -85,6 +85,11 @@ class Tool:
         self.is_private = is_private
         """Whether the output may contain passwords. If so, only the owner can read a new `--output-to` file."""
 
+    @property
+    def help(self) -> str:
+        """The text that `--help` prints."""
+        return help_text(self.name, self.summary, self.options, self.usage) + self.notes
+
 
 def _common(option: Option, formats: tuple[str, ...]) -> Option:
     if option.key != "output-as":
@@ -196,7 +201,7 @@ def run(tool: Tool, argv: list[str] | None, body: Callable[[ToolCall], int]) -> 
             sys.stderr.write(f"{tool.name}: {error.text}\n")
             return error.rc
     if given.has("help"):
-        sys.stdout.write(help_text(tool.name, tool.summary, tool.options, tool.usage) + tool.notes)
+        sys.stdout.write(tool.help)
         return exit_codes.OK
     call = ToolCall(tool, arguments, given)
     if given.has("version"):

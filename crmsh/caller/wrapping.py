@@ -17,6 +17,7 @@ _QUOTED = re.compile(r"(?<!\w)'[^']+'(?!\w)")
 _HELD = "\0"
 _LABEL = re.compile(r"[A-Z]\w*: ")
 """Matches a label that starts a new line, such as `Usage: `."""
+_EXAMPLE = re.compile(r" {4}\S")
 _COLUMN = re.compile(r"\S {2,}(?=\S)")
 
 
@@ -40,7 +41,7 @@ def fitted(page: str, columns: int = 0) -> str:
             whole.append(line)
     filled = []
     for line in whole:
-        column = _last_column(line, columns) if line.startswith(" ") else 0
+        column = _last_column(line, columns) if line.startswith(" ") and not _EXAMPLE.match(line) else 0
         # Do not wrap examples and other indented lines: users copy them.
         filled.append(line if line.startswith((" ", "Example: ")) and not column else _fill(line, columns, column))
     return "\n".join(filled)

@@ -45,6 +45,11 @@ def option_names() -> list[str]:
     return list(dict.fromkeys(names))
 
 
+def option_summaries() -> dict[str, str]:
+    """Return the one-line description of each option, keyed by its current name."""
+    return {each.name: each.short for _, settings, _ in _PLACES for each in settings if not each.private}
+
+
 def option_page(name: str) -> str:
     """Return the help page of an option, or "" if there is no such option."""
     found = [

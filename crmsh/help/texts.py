@@ -1,22 +1,27 @@
-"""The pages of the help that are prose, read from the files beside this one.
+"""Load the help texts from the files in this package.
 
-- `topics/`: the first line says what it is about.
-- `lines/`: what can be written in a line of the configuration, by the word that it begins with.
-- `parts/`: what several pages have. A line `@NAME` stands for one.
-- `messages.txt`: a part of a sentence as the cluster prints it; indented, what it means and the way out.
+- `commands/LEVEL.txt`: the description and arguments of each command, after a line `== COMMAND`.
+- `topics/`: topic pages. The first line is the title.
+- `lines/`: the syntax of configuration objects, by keyword.
+- `parts/`: text that several pages share. A line `@NAME` includes it.
+- `messages.txt`: one or more fragments of related messages, followed by an indented explanation.
 
-An example begins with four blanks and `crm`. Those of one page are entered one after the other (`test_help`), in a
-cluster of the nodes n1, n2 and n3 with the resources vip, fs, web, mail and db, whose clone is cl-db.
+An argument is indented by two spaces, and its description starts in column 23. An example is indented by four spaces
+and must be valid shell. The tests run the examples of objects and topics on a CIB with the nodes n1, n2 and n3, the
+resources vip, fs, web, mail and db, and the clone cl-db.
 """
 
 from __future__ import annotations
 
 import re
+from functools import cache
 from pathlib import Path
+from textwrap import dedent
 
 DIRECTORY = Path(__file__).parent
 TOPICS = (
     "getting-started",
+    "failover",
     "constraints",
     "rules",
     "sets",
@@ -27,46 +32,67 @@ TOPICS = (
     "trouble",
     "trying-out",
 )
-"""In the order in which they are listed."""
-_SAME_PAGE = {"rsc_template": "primitive", "op_defaults": "rsc_defaults"}
+"""The topic names, in display order."""
+INDEXES = {
+    "messages": "Common error messages and their remedies",
+    "ha.cf": "The directives of /etc/ha.d/ha.cf",
+    "manual": "The pages of the manual",
+}
+"""Generated help pages that are listed together with the topics."""
+SAME_PAGE = {"rsc_template": "primitive", "op_defaults": "rsc_defaults", "acl_group": "acl_target"}
+"""Object keywords that share the page of another keyword."""
 
 
 def topic_page(name: str) -> str:
-    """One of TOPICS."""
+    """Return the page of one of `TOPICS`."""
     return _read("topics", name)
 
 
 def topics_text() -> str:
-    """All topics, each with what it is about."""
-    found = [f"  {name:<16} {topic_page(name).splitlines()[0]}" for name in TOPICS]
-    return "\n".join([*found, "  messages         What the cluster says, and what to do about it"])
+    """Return the list of topics with their titles."""
+    titles = {name: topic_page(name).splitlines()[0] for name in TOPICS} | INDEXES
+    return "\n".join(f"  {name:<16} {title}" for name, title in titles.items())
 
 
 def line_page(keyword: str) -> str:
-    """Empty where a kind of line has none."""
-    name = _SAME_PAGE.get(keyword, keyword)
+    """Return the description of a configuration object type, or "" if there is none."""
+    name = SAME_PAGE.get(keyword, keyword)
     return _read("lines", name) if (DIRECTORY / "lines" / f"{name}.txt").exists() else ""
 
 
-def messages() -> dict[str, str]:
-    """What is said of each, by a part of its sentence."""
-    entries = (entry.partition("\n") for entry in _read(".", "messages").split("\n\n"))
-    return {part: " ".join(text.split()) for part, _, text in entries}
+@cache
+def command_details(level: str) -> dict[str, str]:
+    """Return the description and argument list of each command of a level. The top level's name is empty."""
+    _, *parts = re.split(r"^== (\S+)\n", _read("commands", level or "root"), flags=re.MULTILINE)
+    return {name: text.strip("\n") for name, text in zip(parts[::2], parts[1::2], strict=True)}
 
 
-def message_pages(words: str) -> list[str]:
-    """What is known of a message, given as it was printed, whole or in part."""
-    asked = words.lower()
+def message_entries() -> list[tuple[list[str], str]]:
+    """Return the entries of messages.txt, each as its message fragments and their explanation."""
+    entries = (entry.partition("\n ") for entry in _read(".", "messages").split("\n\n"))
+    return [(fragments.splitlines(), dedent(f" {text}").strip()) for fragments, _, text in entries]
+
+
+def message_pages(message: str) -> list[str]:
+    """Return the explanation of each entry that has a fragment contained in `message`."""
+    pasted = " ".join(message.lower().split())
+    known = [each for fragments, _ in message_entries() for each in fragments if each.lower() in pasted]
+    # Prefer the more specific fragment: "the cluster is not running" is not about a resource that "is not running".
+    best = {each for each in known if not any(each in other and each != other for other in known)}
     return [
-        f"… {part} …\n\n{text}\n"
-        for part, text in messages().items()
-        if part.lower() in asked or (len(asked.split()) > 1 and asked in part.lower())
+        _message_page(found, text)
+        for fragments, text in message_entries()
+        if (found := [fragment for fragment in fragments if fragment in best])
     ]
 
 
 def all_messages() -> str:
-    """Each with its way out."""
-    return "\n".join(f"… {part} …\n    {text}\n" for part, text in messages().items())
+    """Return all known messages with their explanations."""
+    return "\n".join(_message_page(fragments, text) for fragments, text in message_entries())
+
+
+def _message_page(fragments: list[str], text: str) -> str:
+    return "".join(f"Message: … {fragment} …\n" for fragment in fragments) + f"\n{text}\n"
 
 
 def _read(kind: str, name: str) -> str:

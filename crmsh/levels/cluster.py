@@ -297,266 +297,6 @@ def wait(session: ShellSession, arguments: list[str]) -> None:
     wait_until_idle(session, max(1000, int((deadline - time.monotonic()) * 1000)))
 
 
-def _about_running() -> str:
-    return """\
-For root it goes through the cluster's own connections, and is logged on both
-nodes. Where that can't be done ('remote-commands off' in ha.cf, a node that is
-no member now, another user) it goes over ssh.
-
-What goes through the cluster ends with the cluster software of that node. Give
---ssh for a command that stops or restarts it, or leaves something running."""
-
-
-def _about_restart() -> str:
-    return """\
-The restart is refused if the remaining nodes would lose quorum, if the cluster
-would have no quorum afterwards, or if edited files would keep a node from
-rejoining or from being fenced. -F restarts anyway."""
-
-
-def _about_removal() -> str:
-    return """\
-Run it on a node that stays. The other one stops, loses its vote and is taken out
-of ha.cf everywhere; its own ha.cf is renamed, so that it does not join again when
-it boots. A node where resources run is refused. One that is not in the cluster at
-the moment, or of an earlier version, is stopped over ssh.
-
---force (-F) moves away what runs there, and removes also a node that can't be
-reached. Make sure first that such a node is off, and remove ha.cf from its disk
-before it is switched on again.
-
-Of a remote or guest node the services move away; then its connection and its
-entry go, and its certificate is worthless. The resource of a guest stays.
-
---qdevice takes no node out, but the quorum device of a cluster on Corosync."""
-
-
-def _about_rotation() -> str:
-    return """\
-The new key (aes256-gcm) is added on all members, then used by all, and then
-the old ones are dropped. Whoever has only an old key is out afterwards. If it
-is broken off, all nodes still hear each other: enter it again.
-
-A node that is off meanwhile is named. To have it back, enter 'crm cluster add'
-on a member, and on that node the line that this prints.
-
-With --remote it is the authority by which remote nodes know the members that
-is replaced. All members have to run, and all machines to answer this node;
-with -F it is done without the others, which are named.
-
-Where Corosync is the engine it gets a new key first, and encrypts from then on."""
-
-
-def _about_timing() -> str:
-    return """\
-The first call has each node measure how long it stands still, and round trips
-to the others. They go on with it, and keep the worst of each of 30 days. After
-an hour a deadtime is proposed: four times the longest of these, 150ms at least.
-
-'set' writes it and its keepalive into ha.cf on all nodes, which go on with them
-at once; all have to be up. A shorter one than proposed takes 'crm -F'. With a
-watchdog, an arbiter or ping the times are changed while the cluster is stopped.
-'off' ends the measuring, and forgets it.
-
-Where Corosync is the engine nothing is measured: it tells the token's time, and
-'set' writes another one into corosync.conf on all nodes."""
-
-
-def _about_fencing() -> str:
-    return """\
-Without an agent it says what this machine could be fenced with, by its own
-files, and asks for the rest. Whatever it asks for can be given:
-
-  crm cluster fence-setup fence_ipmilan username=admin password=… \\
-      n1:ip=192.0.2.101 n2:ip=192.0.2.102
-  crm cluster fence-setup fence_virsh ip=host1 username=root \\
-      identity_file=/root/.ssh/id_rsa n1:plug=vm-n1 n2:plug=vm-n2
-
-The devices are asked how the nodes are, which switches nothing. Where one does
-not know a node, nothing is configured (-F does it all the same).
-
-If some nodes already have a device, only the other nodes are configured."""
-
-
-def _about_fence_test() -> str:
-    return """\
-Nothing is switched: each device is asked whether it is there, and for the state
-of each node that it reaches, from one node after the other. The exit code is 1
-where an answer is bad, a node is out of reach, or a device is of no use.
-
---reset NODE really resets a node afterwards. It says first what will move, and
-refuses where a service would stay down or another node would be fenced. Then
-it asks for the name of the node (-y: it does not ask; -F: it does not refuse)."""
-
-
-def _about_init() -> str:
-    return """\
-It begins a cluster on this machine alone and prints the line that lets the next
-machine join. It asks for what it can't find out; with -y it asks nothing:
-
-  crm cluster init -y -n shop -i eth0 -i eth1
-
--i names a network by its interface, address or network; a second one is a link
-of its own. Without -i, IPv6 is taken where there is no IPv4. A cluster that is
-there already is left alone; once it is stopped, -F puts its files away and
-begins anew.
-
---engine corosync: the nodes hear each other through Corosync, which cluster
-filesystems need. Once they have joined, this gives such a cluster the vote of a
-third machine that has corosync-qnetd and lets root in by ssh:
-
-  crm cluster init qdevice --qnetd-hostname HOST [--qdevice-port PORT]
-      [--qdevice-algo ffsplit|lms] [--qdevice-tie-breaker lowest|highest|ID]
-      [--qdevice-tls on|off|required]"""
-
-
-def _about_add() -> str:
-    return """\
-The line holds for one machine, once, for 15 minutes (--valid MINUTES). Until
-then this node waits at TCP port 9899, in the background. With NODE only a
-machine of that name can join. --withdraw ends what was not used yet.
-
---remote NODE: the machine only runs services, under this name. It gets a
-certificate, no vote and no copy of the configuration; members connect to its TCP
-port 3121. Where no resource leads to NODE yet, a connection is configured. For a
-node that is known, it replaces the certificate.
-
---guest NODE: the same without a connection, for a virtual machine or container
-whose resource gets 'meta remote-node=NODE' later."""
-
-
-def _about_leave() -> str:
-    return """\
-What runs here moves to the other nodes first; where it can't, the node stays
-(-F stops it for good). Then the node loses its vote, the others forget it, and
-its ha.cf is renamed, so that it does not come back when the machine boots.
-
-A remote node stops and loses its certificate. It can't change the configuration:
-'crm cluster remove NODE' on a member takes it out of that."""
-
-
-def _about_address() -> str:
-    return """\
-For clusters whose ha.cf has 'ucast' lines, as 'crm cluster init' writes them.
-Change the address on the machine, then enter this on any node; the members hear
-each other meanwhile. With bcast and mcast links there is nothing to be entered.
-
-On Corosync that takes a second link. With one, stop the node first, and enter
-the line on a member and on that node."""
-
-
-def _about_health() -> str:
-    return """\
-The exit code is 1 while a service is not served, also while the cluster is at
-work on it, and where anything else needs somebody. --quiet leaves out what is
-well, and so prints nothing where all is. --json has each service, too, and the
-number of the state that it is said of."""
-
-
-def _about_drill() -> str:
-    return """\
-Nothing is touched. A line for each loss, the worst first, with what would mend
-it; with names, the loss of these nodes together, service by service. Pairs are
-in the table up to 8 nodes, and with --pairs. The exit code is 1 where a single
-loss, or the one that is named, leaves a service down. --accept LOSS, such as
---accept 'link eth0', excludes a known risk from the exit code.
-
-  crm cluster drill --random HOURS [--seed NUMBER]
-
-plays the configuration in a simulator, under random faults, for so many hours
-of the cluster's time: with the times of ha.cf, and agents that take as long as
-they did last. None is run. What it finds comes with the chain of events and a
-seed; --seed alone plays that one again. Ctrl-C tells what was found so far. The
-exit code is 1 where something was found.
-
-For real, which interrupts services, is only this:
-
-  crm cluster drill --move|--stop|--reset NODE [--ask [SERVICE=]COMMAND]…
-
---move puts the node in standby, --stop stops its cluster software, --reset has
-its device reset it; then it comes back. It begins only if every service is to
-run without that node, replicas are in step, all devices have answered within
-the hour, and no node is missing. It says what it will do and asks for the name
-of the node (-y: it does not ask; --dry-run: it ends there). If there is no
-evidence that the instance to be promoted is in sync, the drill needs --force.
-
-Meanwhile services are asked at their address and port, or by COMMAND, which has
-to end with 0. Ctrl-C leads back; where the command dies, the DC does that. The
-report (also as --json) has what was foretold beside what happened. The exit
-code is 1 where it did not begin, or anything failed."""
-
-
-def _about_check() -> str:
-    return """\
-One line for each thing that is not as it should be, with what puts it right; the
-exit code is 0 only when there is none. It asks all members: their files, clocks,
-versions, and whom each hears on which link. 'crm cluster health' is about what
-runs, 'crm cluster fence-test' about fencing."""
-
-
-def _about_join() -> str:
-    return """\
-ADDRESS and TOKEN are in the line that 'crm cluster init' or 'crm cluster add'
-printed. No password and no ssh is needed: the token proves each side to the
-other. Before anything is changed both machines are compared, and the network
-between them is tried on the cluster's own ports.
-
-Where the cluster has a node of this name that is gone, this machine can take
-its place; it asks first. When a join fails, this machine is as it was before."""
-
-
-def _about_backup() -> str:
-    return """\
-On any node, also a stopped one; nothing is changed, and no other node is asked.
-The file is for root alone. It has the configuration, ha.cf, keys, secrets, users
-of the remote port, and the agents, units and alert scripts that the configuration
-names and that are of no package. It has not the services' own settings and data.
-
-An earlier backup of that name is replaced, another file only with -F. --dry-run
-lists the files; 'tar -tzf FILE' does so afterwards."""
-
-
-def _about_restore() -> str:
-    return """\
-The same line on each machine, which has the name of one of the nodes, and the
-packages that they had. No ssh is needed. A file that is damaged, or of a cluster
-without such a node, changes nothing; --dry-run only looks.
-
-The cluster comes back in maintenance: it starts nothing and fences nobody until
-'crm maintenance off'. A machine that hears a running cluster with quorum joins
-it, and the configuration of that stays in force.
-
-OLD=NEW: a node has another address than before; give all of these everywhere."""
-
-
-def _about_engine() -> str:
-    return """\
-In maintenance mode, with all nodes there. It shows the nodes, links and times
-that the other engine will have, and asks; --dry-run ends there. Then the cluster
-is restarted on all nodes at once. Nothing is started, stopped or fenced until
-they have met again.
-
-Where a change has broken off, the same command finishes it or takes it back: on
-each node that has another engine than the one that it names."""
-
-
-def _about_adoption() -> str:
-    return """\
-On a node of a running cluster of Corosync and Pacemaker. It reads their
-configuration, says what will be different, and refuses what can't come along.
-Then both are stopped on this node and Pacekeeper is started. All services run
-on: both are in maintenance until the last node has come. The same command on
-the other nodes, one after the other, takes them along.
-
---keep-corosync replaces Pacemaker alone. Corosync is never stopped, and is the
-engine from then on: DLM, GFS2, lvmlockd and a quorum device come along.
-
-A classic Heartbeat is taken over in the same way, first on the node that runs no
-service: it becomes what haresources says.
-
---back returns this node to what it came from."""
-
-
 LEVEL = Level(
     name="cluster",
     summary="set up, start, stop and check the cluster",
@@ -564,66 +304,63 @@ LEVEL = Level(
         Command("init", _serialized("init", cluster_init.init, "qdevice"),
                 "init [-y] [-F] [-n NAME] [-i NETWORK]… [--engine ENGINE] [--valid MINUTES]",
                 "create a new cluster on this machine", complete=value_completion.new_cluster,
-                example="init -y -n shop -i eth0", more=_about_init),
+                example="init -y -n shop -i eth0"),
         Command("add", cluster_join.add, "add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]",
                 "invite a new node and print its join command", arguments=("--remote|--guest|--valid|--withdraw",),
-                repeat=True, example="add n3", more=_about_add),
+                repeat=True, example="add n3"),
         Command("join", cluster_join.join, "join [-y] ADDRESS TOKEN", "join this machine to an existing cluster",
-                example='join 10.0.0.1 "$TOKEN"', more=_about_join),
+                example='join 10.0.0.1 "$TOKEN"'),
         Command("start", _service("start"), "start [--all|NODE…]",
                 "start the cluster services on this node or on other nodes", arguments=("node",), repeat=True,
                 example="start --all"),
         Command("stop", _service("stop"), "stop [--all|NODE…]", "move resources away and stop the cluster services",
                 arguments=("node",), repeat=True, example="stop n2"),
         Command("restart", restart, "restart [-F] [--all|NODE…]", "restart the cluster services", arguments=("node",),
-                repeat=True, example="restart n2", more=_about_restart),
+                repeat=True, example="restart n2"),
         Command("enable", _boot("enable"), "enable [--all|NODE…]", "start the cluster services at boot",
                 arguments=("node",), repeat=True, example="enable --all"),
         Command("disable", _boot("disable"), "disable [--all|NODE…]", "do not start the cluster services at boot",
                 arguments=("node",), repeat=True, example="disable n2"),
         Command("remove", _serialized("remove", node_removal.remove), "remove [-F] [-y] {NODE…|--qdevice}",
                 "stop nodes and remove them from the cluster permanently", minimum=1, arguments=("node",), repeat=True,
-                changes=True, example="remove n3", more=_about_removal),
+                changes=True, example="remove n3"),
         Command("leave", _serialized("leave", cluster_leave.leave), "leave [-y] [-F]",
-                "remove this node from the cluster permanently", arguments=("-y|-F",), example="leave",
-                more=_about_leave),
+                "remove this node from the cluster permanently", arguments=("-y|-F",), example="leave"),
         Command("address", _serialized("address", cluster_leave.address), "address OLD NEW",
-                "update a node's IP address on all nodes", minimum=2, maximum=2, example="address 10.0.0.2 10.0.0.12",
-                more=_about_address),
+                "update a node's IP address on all nodes", minimum=2, maximum=2, example="address 10.0.0.2 10.0.0.12"),
         Command("adopt", adoption.adopt, "adopt [--keep-corosync | --back] [-y]",
                 "migrate a running cluster from Pacemaker or Heartbeat", maximum=1,
-                arguments=("--keep-corosync|--back",), changes=True, example="adopt", more=_about_adoption),
+                arguments=("--keep-corosync|--back",), changes=True, example="adopt"),
         Command("engine", cluster_engine.engine, "engine [heartbeat|corosync] [-y]", "show or change the cluster stack",
-                arguments=("heartbeat|corosync",), changes=True, example="engine corosync", more=_about_engine),
+                arguments=("heartbeat|corosync",), changes=True, example="engine corosync"),
         Command("backup", cluster_backup.backup, "backup FILE", "back up the cluster's configuration and keys",
-                arguments=("file",), example="backup /root/cluster.tar.gz", more=_about_backup),
+                arguments=("file",), example="backup /root/cluster.tar.gz"),
         Command("restore", cluster_backup.restore, "restore [-y] FILE [OLD=NEW…]", "restore this node from a backup",
-                arguments=("file", ""), example="restore /root/cluster.tar.gz", more=_about_restore),
+                arguments=("file", ""), example="restore /root/cluster.tar.gz"),
         Command("rename", rename, "rename NAME", "rename the cluster", minimum=1, maximum=1, changes=True,
                 example="rename shop"),
         Command("rotate-key", _serialized("rotate-key", key_rotation.rotate), "rotate-key [--remote]",
                 "replace the cluster's authentication key without downtime", maximum=1, changes=True,
-                arguments=("--remote",), example="rotate-key", more=_about_rotation),
+                arguments=("--remote",), example="rotate-key"),
         Command("timing", _serialized("timing", cluster_timing.timing, "set"), "timing [set [DEADTIME] | off]",
-                "measure a safe deadtime, or set it on all nodes", maximum=2, changes=True, example="timing set 500ms",
-                more=_about_timing),
+                "measure a safe deadtime, or set it on all nodes", maximum=2, changes=True, example="timing set 500ms"),
         Command("check", cluster_check.check, "check", "check the nodes, their files and the network", maximum=0,
-                example="check", more=_about_check),
+                example="check"),
         Command("health", cluster_health.health, "health [--quiet] [--json]",
                 "report problems and risks, with their remedies", arguments=("--quiet|--json",), repeat=True,
-                example="health --quiet", more=_about_health),
+                example="health --quiet"),
         Command("drill", cluster_drill.drill,
                 "drill [--pairs] [--json] [--random HOURS] [--move|--stop|--reset] [NODE…]",
                 "predict or test the loss of a node, link or fence device", complete=value_completion.drill,
-                example="drill", more=_about_drill),
+                example="drill"),
         Command("fence-setup", fencing_wizard.set_up, "fence-setup [AGENT [[NODE:]NAME=VALUE…]]",
                 "detect, test and configure a fence device, and enable fencing", changes=True,
-                complete=value_completion.fencing_parameter, example="fence-setup", more=_about_fencing),
+                complete=value_completion.fencing_parameter, example="fence-setup"),
         Command("fence-test", cluster_fence_test.fence_test, "fence-test [--reset NODE]",
                 "test every fence device from every node", maximum=2, arguments=("--reset", "node"), changes=True,
-                example="fence-test", more=_about_fence_test),
+                example="fence-test"),
         Command("run", run_command, "run [--ssh] COMMAND [NODE…]", "run a shell command on all nodes", minimum=1,
-                arguments=("", "node"), repeat=True, example="run 'uptime'", more=_about_running),
+                arguments=("", "node"), repeat=True, example="run 'uptime'"),
         Command("copy", copy_file, "copy FILE [NODE…]", "copy a file to other nodes", minimum=1,
                 arguments=("file", "node"), repeat=True, example="copy /etc/ha.d/ha.cf"),
         Command("diff", compare_file, "diff FILE [--checksum] [NODE…]", "compare a file with its copies on other nodes",

@@ -207,7 +207,7 @@ LEVEL = Level(
                 arguments=("primitive",), example="validate-all vip"),
         Command("rsctest", agents_by_hand.try_resources, "rsctest RSC… [NODE…]",
                 "test whether stopped resources can run on nodes", minimum=1, arguments=("primitive", "primitive"),
-                repeat=True, example="rsctest db n1 n2"),
+                repeat=True, example="rsctest db n1"),
         Command("graph", configure_queries.graph, "graph dot [FILE [svg|png|…]]",
                 "draw the resources and constraints with Graphviz", maximum=3,
                 arguments=("dot", "file", "svg|png|pdf|dot"), example="graph dot site.svg svg"),

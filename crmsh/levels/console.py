@@ -58,27 +58,3 @@ def console(session: ShellSession, arguments: list[str]) -> None:
         door.serve(path, name, tell)
     except KeyboardInterrupt:
         session.out("")
-
-
-def about() -> str:
-    """What its page of help says."""
-    return """\
-What is wrong, why, and what helps; then all resources and nodes. A button says first
-what it would lead to, and does it when you agree.
-
-'enable' has it run on this node, where it follows the cluster, and prints its
-address; with --all it runs on all nodes, which this one tells. 'open' prints an
-address that lets you in as root, once, within a minute; 'crm cluster remote password
-USER' lets in others. 'disable' ends it.
-
-'token USER' prints what lets a program in as that user: once, for 90 days or as
-many as --days says, with --look only to look. 'token' alone lists them, and
-'token --revoke ID' ends one. 'certificate FILE' shows browsers one of your own.
-
-Behind a proxy: 'enable --behind ADDRESS' believes that address when it says for
-whom it asks, and '--at /PATH' puts all pages below a path.
-
-With a name it shows a file, a shadow copy (shadow:NAME) or a report, on this
-machine alone and until Ctrl-C: each address that is printed lets in one browser,
-once. A file that is written meanwhile is read again with each page. Of a report
-the newest configuration counts that any of its nodes had."""

@@ -325,22 +325,6 @@ def _addresses(session: ShellSession, before: list[str], begun: str) -> list[Com
     return []
 
 
-def _about_set() -> str:
-    return """\
-Comments and layout stay, and sections that lead to the value are made. An empty
-value ('') takes it out. Where several sections have the path, as the nodes do,
-INDEX says which one, counted from 0. A change is refused if Corosync would not
-start, or if it would cost membership, quorum or fencing; 'crm -F' overrides.
-It is this node's file alone: 'push' and 'reload' put it in force."""
-
-
-def _about_nodes() -> str:
-    return """\
-It changes this node's file alone; two_node follows the number of nodes. With
-several links, a node's addresses have commas between them. 'crm cluster add' and
-'crm cluster remove' do all that it takes, on all nodes."""
-
-
 LEVEL = Level(
     name="corosync",
     summary="manage Corosync, if it is the cluster stack",
@@ -349,13 +333,12 @@ LEVEL = Level(
         Command("get", _on_corosync(get, _get_without), "get PATH", "show a setting in corosync.conf", minimum=1,
                 maximum=1, complete=_paths, example="get nodelist.node.ring0_addr"),
         Command("set", _on_corosync(set_value), "set PATH VALUE [INDEX]", "change a setting in corosync.conf",
-                minimum=2, maximum=3, complete=_paths, example="set totem.token 5000", more=_about_set),
+                minimum=2, maximum=3, complete=_paths, example="set totem.token 5000"),
         Command("edit", _on_corosync(edit), "edit", "edit corosync.conf", maximum=0),
         Command("add-node", _on_corosync(add_node), "add-node ADDRESS [NAME]", "add a node to corosync.conf",
-                aliases=("add_node",), minimum=1, maximum=2, example="add-node 10.0.0.3 n3", more=_about_nodes),
+                aliases=("add_node",), minimum=1, maximum=2, example="add-node 10.0.0.3 n3"),
         Command("del-node", _on_corosync(del_node), "del-node ADDRESS", "remove a node from corosync.conf",
-                aliases=("del_node",), minimum=1, maximum=1, complete=_addresses, example="del-node 10.0.0.3",
-                more=_about_nodes),
+                aliases=("del_node",), minimum=1, maximum=1, complete=_addresses, example="del-node 10.0.0.3"),
         Command("diff", _on_corosync(diff), "diff [--checksum] [NODE…]",
                 "compare corosync.conf with the other nodes' copies", arguments=("node",), repeat=True,
                 example="diff n2"),

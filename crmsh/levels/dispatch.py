@@ -215,7 +215,7 @@ def _everywhere(session: ShellSession, name: str, arguments: list[str]) -> None:
             level = session.path[-1]
             session.out_page("  ".join([*sorted(level.below), *sorted(level.commands)]))
         case _:
-            session.out_page(help_pages.help_for(session.path[-1], arguments))
+            help_pages.show_help(session, arguments)
 
 
 def change_level(session: ShellSession, path: str) -> None:

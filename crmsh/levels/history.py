@@ -17,18 +17,6 @@ else:
     history_transition = on_demand("crmsh.shell.history_transition")
 
 
-def _naming() -> str:
-    return "N is a transition's number, -1 for the one before the last, NODE:NUMBER where several have it, or a file."
-
-
-def _about_outages() -> str:
-    return """\
-Without --since or a 'limit' the last 30 days are told; nodes keep two years.
-A service was away at least from the first look that found it bad until what
-brought it back began, and at most from the last good look to the next one.
-Time in maintenance, or stopped on request for more than 5 minutes, is no outage."""
-
-
 _N = "transition"
 _OUTAGES = "[--since TIME] [--json|--csv] [SERVICE…]"
 LEVEL = Level(
@@ -60,10 +48,10 @@ LEVEL = Level(
                 "show important events, such as failures and membership changes", maximum=0, example="events"),
         Command("incidents", history_incidents.incidents, f"incidents {_OUTAGES}",
                 "show incidents with their causes, recovery and downtime", arguments=("--since|--json|--csv",),
-                repeat=True, example="incidents --since yesterday", more=_about_outages),
+                repeat=True, example="incidents --since yesterday"),
         Command("availability", history_incidents.availability, f"availability {_OUTAGES}",
                 "show the availability and downtime of each service", arguments=("--since|--json|--csv",), repeat=True,
-                example="availability --since 2026-01-01 --csv", more=_about_outages),
+                example="availability --since 2026-01-01 --csv"),
         Command("resource", history_log.resource, "resource RSC…", "show the log entries about resources", minimum=1,
                 arguments=("resource",), repeat=True, example="resource vip"),
         Command("node", history_log.node, "node NODE…", "show the log entries about nodes", minimum=1,
@@ -73,26 +61,25 @@ LEVEL = Level(
         Command("transition", history_transition.transition,
                 "transition [N] [nograph] [v] [scores] | transition {log|tags|showdot} [N]",
                 "show the actions, log or graph of a transition", maximum=4, arguments=("transition-part", _N),
-                repeat=True, example="transition 444 scores", more=_naming),
+                repeat=True, example="transition 444 scores"),
         Command("latest", history_transition.latest, "latest", "show the last transition and its log", maximum=0,
                 example="latest"),
         Command("explain", history_transition.explain, "explain N RSC [NODE]",
                 "explain a resource's placement in a past transition", minimum=2, maximum=3,
-                arguments=(_N, "resource", "node"), example="explain 444 vip n2", more=_naming),
+                arguments=(_N, "resource", "node"), example="explain 444 vip n2"),
         Command("peinputs", history_transition.peinputs, "peinputs [NUMBER|FIRST:LAST]… [v]",
                 "list the saved scheduler inputs", arguments=(_N,), repeat=True, example="peinputs 440:444 v"),
         Command("show", history_configuration.show, "show [N [status]]",
                 "show the configuration or status before a transition", maximum=2, arguments=(_N, "status"),
-                example="show 444 status", more=_naming),
+                example="show 444 status"),
         Command("graph", history_configuration.graph, "graph [N [actions] [dot] [FILE [svg|png|…]]]",
                 "draw a past configuration or transition with Graphviz", maximum=5,
-                arguments=(_N, "actions|dot", "file", "svg|png|pdf"), example="graph 444 actions plan.svg svg",
-                more=_naming),
+                arguments=(_N, "actions|dot", "file", "svg|png|pdf"), example="graph 444 actions plan.svg svg"),
         Command("diff", history_configuration.diff, "diff {N|live} {N|live} [status]",
                 "compare the configuration or status at two transitions", minimum=2, maximum=3,
-                arguments=(_N, _N, "status"), example="diff 443 444", more=_naming),
+                arguments=(_N, _N, "status"), example="diff 443 444"),
         Command("wdiff", history_configuration.wdiff, "wdiff {N|live} {N|live} [status]",
                 "compare two transitions word by word", minimum=2, maximum=3, arguments=(_N, _N, "status"),
-                example="wdiff 443 live", more=_naming),
+                example="wdiff 443 live"),
     ),
 )  # fmt: skip

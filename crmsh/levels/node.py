@@ -188,16 +188,6 @@ def fence(session: ShellSession, arguments: list[str]) -> None:
     session.info(f"'{name}' was fenced")
 
 
-def _about_clearstate() -> str:
-    return (
-        "Warning: this command does not check the node and does not power it off. The\n"
-        "cluster starts the node's resources elsewhere at once. If the node is still\n"
-        "running, they run twice and can corrupt data.\n\n"
-        "Use it when fencing has failed. First make sure that the node is powered off,\n"
-        "for example at its BMC. Always give NODE: the default is the local node."
-    )
-
-
 def clearstate(session: ShellSession, arguments: list[str]) -> None:
     """Declare a node down without fencing it, after a confirmation."""
     name = arguments[0] if arguments else own_name(session.backend)
@@ -296,8 +286,8 @@ LEVEL = Level(
         Command("fence", _acting(fence), "fence NODE", "fence a node now", minimum=1, maximum=1, arguments=("node",),
                 changes=True, example="fence n2"),
         Command("clearstate", _acting(clearstate), "clearstate [NODE]",
-                "declare a powered-off node down, without fencing it", maximum=1, more=_about_clearstate,
-                arguments=("node",), changes=True, example="clearstate n2"),
+                "declare a powered-off node down, without fencing it", maximum=1, arguments=("node",), changes=True,
+                example="clearstate n2"),
         Command("add", _acting(add), "add NODE…", "give a new node a vote", minimum=1, changes=True, example="add n3"),
         Command("delete", _acting(delete), "delete [--force] NODE…", "remove offline nodes from the CIB",
                 aliases=("rm",), minimum=1, arguments=("node",), repeat=True, changes=True, example="delete n3"),

@@ -247,7 +247,7 @@ LEVEL = Level(
     summary="manage remote administration and its users",
     commands=commands(
         Command("enable", enable, "enable [PORT]", "open the remote administration port", maximum=1,
-                example="enable 3121"),
+                example="enable 9898"),
         Command("disable", disable, "disable", "close the remote administration port", maximum=0),
         Command("password", password, "password USER", "create a user or change a user's password", minimum=1,
                 maximum=1, example="password alice"),

@@ -30,18 +30,6 @@ SECRET_USAGE = "secret RSC {set PARAM [VALUE]|stash PARAM|unstash PARAM|delete P
 _OPERATIONS = "start|stop|monitor|promote|demote|notify|migrate_to|migrate_from"
 
 
-def _about_secrets() -> str:
-    return (
-        "'set' asks for the value; where nobody can be asked it reads a line of standard input: set password <FILE. "
-        "A value behind the parameter is taken too, and seen by every user in the process list.\n\n"
-        "'stash' takes the value that is in the configuration. 'help secrets' tells what is left of it."
-    )
-
-
-def _about_passwords() -> str:
-    return "A password is better set with 'resource secret RSC set NAME', which asks for it: 'help secrets'."
-
-
 LEVEL = Level(
     name="resource",
     summary="start, stop, move and clean up resources",
@@ -89,7 +77,7 @@ LEVEL = Level(
         Command("scores", resource_showing.scores, "scores", "show the placement scores of all resources", maximum=0),
         Command("param", resource_parameters.param, "param RSC {set NAME VALUE|delete NAME|show NAME}",
                 "set, delete or show a resource parameter", minimum=3, maximum=4, complete=value_completion.parameter,
-                changes=True, example="param vip set ip 192.0.2.11", more=_about_passwords),
+                changes=True, example="param vip set ip 192.0.2.11"),
         Command("meta", resource_parameters.meta, "meta RSC {set NAME VALUE|delete NAME|show NAME}",
                 "set, delete or show a meta attribute", minimum=3, maximum=4, complete=value_completion.meta,
                 changes=True, example="meta vip set resource-stickiness 100"),
@@ -99,7 +87,7 @@ LEVEL = Level(
                 example="utilization db set memory 2048"),
         Command("secret", resource_secrets.secret, SECRET_USAGE, "store a password or other parameter outside the CIB",
                 minimum=3, maximum=4, complete=value_completion.secret, changes=True,
-                example="secret fence-n1 set password", more=_about_secrets),
+                example="secret fence-n1 set password"),
         Command("trace", resource_trouble.trace, "trace RSC [OPERATION [INTERVAL]] [DIRECTORY]",
                 "enable tracing of a resource's agent", minimum=1, maximum=4, arguments=("resource", _OPERATIONS),
                 changes=True, example="trace vip monitor"),

@@ -55,8 +55,7 @@ LEVEL = Level(
                 arguments=("resource", "node"), example="explain vip n2"),
         Command("console", console.console,
                 "console enable [PORT] [--all]|disable|open|status|token|certificate|FILE|REPORT|shadow:NAME",
-                "manage the web console", minimum=1, arguments=("document",), example="console enable",
-                more=console.about),
+                "manage the web console", minimum=1, arguments=("document",), example="console enable"),
     ),
     below={
         "alert": "crmsh.levels.alert",

@@ -431,43 +431,16 @@ def _complete_configure(session: ShellSession, before: list[str], text: str) -> 
     return found if before else [Completion("show", "show the SBD configuration"), *found]
 
 
-def _about() -> str:
-    return """\
-A node that is to be fenced finds a message in its slot on a disk that all nodes
-share, and resets itself. Program and agent come with the packages sbd and
-fence-agents. The way there:
-
-  crm sbd device add /dev/disk/by-id/…      on one node; one disk, or three
-  systemctl restart heartbeat               on every node, one after the other
-  crm sbd status                            says whether all nodes watch it
-  crm script run sbd devices=/dev/disk/by-id/…
-
-Where Corosync is the engine, sbd ends with that: 'systemctl restart corosync'.
-
-A node that can read less than half of its disks resets itself, however well the
-cluster is, and does not start it: a single disk that fails ends all nodes.
-
-Without a disk sbd is not needed: nodes reset themselves by the watchdog of ha.cf
-where fencing-watchdog-timeout is set, and the others wait for that when no device
-works. The watchdog that sbd feeds can't be the one of ha.cf."""
-
-
-def _about_configure() -> str:
-    lines = [f"  {name + '=':<18}{about}" for name, about in _HELP.items()]
-    return "\n".join(["Other timeouts are written to the disks, so all nodes have to be stopped:", "", *lines])
-
-
 LEVEL = Level(
     name="sbd",
     summary="manage SBD (fencing through shared disks)",
     commands=commands(
-        Command("status", status, "status", "show the SBD disks and check that fencing is reliable", maximum=0,
-                more=_about),
+        Command("status", status, "status", "show the SBD disks and check that fencing is reliable", maximum=0),
         Command("device", device, "device {add|remove} DISK…", "add or remove SBD disks", minimum=2, changes=True,
-                complete=_complete_device, more=_about, example="device add /dev/disk/by-id/scsi-1-part1"),
+                complete=_complete_device, example="device add /dev/disk/by-id/scsi-1-part1"),
         Command("configure", configure, "configure show [PART…] | NAME=VALUE…",
                 "show or set the disks, timeouts and watchdog", minimum=1, changes=True, complete=_complete_configure,
-                more=_about_configure, example="configure watchdog-timeout=15 msgwait-timeout=30"),
+                example="configure watchdog-timeout=15 msgwait-timeout=30"),
         Command("purge", purge, "purge", "disable SBD fencing", maximum=0, changes=True),
     ),
 )  # fmt: skip

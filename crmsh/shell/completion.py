@@ -5,7 +5,8 @@ Object definitions are completed from the grammar, and commands from the tables 
 
 from __future__ import annotations
 
-from crmsh.help.texts import TOPICS
+from crmsh.help.texts import INDEXES, TOPICS
+from crmsh.help.user_manual import page_names
 from crmsh.levels.command_lookup import EVERYWHERE, find
 from crmsh.levels.framework import Command, Completion, Level, ShellSession
 from crmsh.shell.candidates import REQUIRED, source
@@ -53,13 +54,18 @@ def _everywhere_candidates(session: ShellSession, name: str, words: list[str]) -
         return [] if words else above + [Completion(below, "level") for below in session.path[-1].below]
     if name not in ("help", "?"):
         return []
+    if words == ["manual"]:
+        return [Completion(page, "manual page") for page in page_names()]
     found = find(session.path[-1], words)
     if found.command is not None or found.unknown or found.keyword:
         return []
     return _level_candidates(found.level, nested=True) + (
         []
         if words
-        else [Completion("topics", "list the help topics"), *(Completion(topic, "topic") for topic in TOPICS)]
+        else [
+            Completion("topics", "list the help topics"),
+            *(Completion(topic, "topic") for topic in (*TOPICS, *INDEXES)),
+        ]
     )
 
 

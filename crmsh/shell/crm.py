@@ -77,6 +77,7 @@ def main(argv: list[str] | None = None) -> int:
         sys.stdout.write(
             help_text("crm", "the cluster management shell", OPTIONS, "[options] [level] [command] [arguments]")
         )
+        sys.stdout.write("\nRun 'crm help' to list the commands, or 'crm help manual' for the manual.\n")
         return 0
     if given.has("version"):
         sys.stdout.write(f"crm {CRMSH_VERSION} (Pacekeeper {VERSION})\n")
