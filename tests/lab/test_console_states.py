@@ -232,7 +232,7 @@ def test_states_of_nodes(scene: Scene) -> None:
 
     for other in ("node1", "node2"):
         lab.cut("node3", other)
-    shows("wrong", "", "cut off", sees_all_nodes=False)
+    shows("wrong", "", "cannot reach", sees_all_nodes=False)
     assert "clearstate" not in scene.window.tell(PAGE)["text"]
     lab.wait_for("it runs nothing", lambda: all("node3" not in scene.serving(each) for each in MEMBERS.values()))
 
