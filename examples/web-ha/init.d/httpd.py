@@ -1,4 +1,4 @@
-"""A small web server for the example: static files, one process, ready to answer when its start command returns.
+"""A minimal single-process web server for static files.
 
 usage: httpd.py DOCUMENT_ROOT HOST:PORT PIDFILE
 """
@@ -12,7 +12,7 @@ MAX_REQUEST_BYTES = 8192
 
 
 def answer(root: str, request: bytes) -> bytes:
-    """The response to one request: a file below root, or an error page."""
+    """Return a response with the requested file under `root`, or an error page."""
     words = request.split(b"\r\n", 1)[0].split()
     if len(words) < 2 or words[0] not in (b"GET", b"HEAD"):
         return page(b"400 Bad Request", b"bad request\n")
@@ -28,7 +28,7 @@ def answer(root: str, request: bytes) -> bytes:
 
 
 def page(status: bytes, body: bytes) -> bytes:
-    """An HTTP/1.0 response."""
+    """Build an HTTP/1.0 response."""
     head = b"HTTP/1.0 %s\r\nContent-Type: text/html; charset=utf-8\r\nContent-Length: %d\r\nConnection: close\r\n\r\n"
     return head % (status, len(body)) + body
 
@@ -64,7 +64,7 @@ def serve(listener: socket.socket, root: str) -> None:
 
 
 def main() -> None:
-    """Bind, fork, write the pid file: when the command returns, the port answers."""
+    """Start the server as a daemon. The port is bound first, so it accepts connections when the command returns."""
     root, listen, pidfile = sys.argv[1:4]
     host, _, port = listen.rpartition(":")
     listener = socket.socket()
