@@ -1,4 +1,4 @@
-"""Run seeds from the command line.
+"""Runs simulator seeds from the command line.
 
 usage: python -m lab.simulator [--seeds N | --seed S] [--seconds T] [--verbose] [--jobs J] [--record FILE]
 """
@@ -35,11 +35,11 @@ from lab.simulator.scenario import (
 )
 
 PROGRESS_S = 300
-"""Time between two words about how far a long run is."""
+"""The interval between progress messages."""
 
 
 def main() -> int:
-    """0 when every promise held in every seed and everything that must be reached was."""
+    """Return 0 if no seed violated an invariant and the seeds covered all required events."""
     parser = argparse.ArgumentParser(prog="python -m lab.simulator", description="Seeds of the cluster simulator.")
     parser.add_argument("--seed", type=int, help="run this seed only, and show its trace with --verbose")
     parser.add_argument("--seeds", type=int, default=100, help="how many fresh seeds (default 100)")
@@ -77,7 +77,7 @@ def main() -> int:
 
 
 def fresh(count: int, among: range = range(SEEDS)) -> list[int]:
-    """Seeds that nobody has tried yet, of every kind."""
+    """Return `count` random seeds from a range."""
     return [random.SystemRandom().choice(among) for _ in range(count)]
 
 
@@ -88,15 +88,15 @@ def fresh_with(feature: str, count: int) -> list[int]:
 
 
 def recorded(record: Path) -> list[SeedResult]:
-    """What earlier runs have kept, a line for each seed."""
+    """Read the results that earlier runs saved with `--record`."""
     rows = msgspec.json.Decoder().decode_lines(record.read_bytes()) if record.exists() else []
     return [SeedResult(**{**row, "reached": Counter(row["reached"])}) for row in rows]
 
 
 def run_many(seeds: Iterable[int], jobs: int, seconds: float | None, record: Path | None = None) -> list[SeedResult]:
-    """Run seeds in several processes; stops early when the time is over.
+    """Run seeds in parallel processes until all are done or the time limit expires.
 
-    Thousands of them take hours: a broken promise is told on standard error at once, and now and then how far it is.
+    A run can take hours, so failures and progress are printed to standard error as they occur.
     """
     deadline = time.monotonic() + seconds if seconds is not None else None
     next_word = time.monotonic() + PROGRESS_S
@@ -126,26 +126,31 @@ def run_many(seeds: Iterable[int], jobs: int, seconds: float | None, record: Pat
 
 
 def collect_seldom() -> None:
-    """In a process that only runs seeds: a run makes many small values and few cycles, and looking for these after
-    every 700 of them is a fifth of its time."""
+    """Make garbage collection less frequent in a worker process.
+
+    A run creates many small objects but few cycles, so the default threshold costs a fifth of its time.
+    """
     gc.freeze()
     gc.set_threshold(50_000, 20, 50)
 
 
 def run_and_collect(seed: int) -> SeedResult:
-    """A cluster is one large cycle. Left to pile up, hundreds of megabytes of them slow the next ones down."""
+    """Run a seed, then collect its cluster.
+
+    Uncollected clusters would use hundreds of megabytes and slow later seeds.
+    """
     result = run_seed(seed)
     gc.collect()
     return result
 
 
 def failures(results: list[SeedResult]) -> list[SeedResult]:
-    """The seeds that broke a promise."""
+    """Return the results of the seeds that failed."""
     return [result for result in results if result.broken]
 
 
 def unreached(results: list[SeedResult]) -> list[str]:
-    """What no seed reached although a good run does."""
+    """Return the required events that occurred in none of the seeds."""
     total: Counter[str] = sum((result.reached for result in results), Counter())
     if results and all(result.seed in COMBINED for result in results):
         drawn = {feature for result in results for feature in features.present(result.seed)}
@@ -159,7 +164,7 @@ def unreached(results: list[SeedResult]) -> list[str]:
 
 
 def summary(results: list[SeedResult]) -> str:
-    """What was run, what was reached, what failed and how to see it again."""
+    """Format a report of the event counts, missing coverage and failed seeds."""
     total: Counter[str] = sum((result.reached for result in results), Counter())
     minutes = sum(result.virtual_ms for result in results) / 60_000
     lines = [f"{len(results)} seeds, {minutes:.0f} virtual minutes, {total['faults']} faults"]
@@ -169,7 +174,7 @@ def summary(results: list[SeedResult]) -> str:
 
 
 def told(broken: SeedResult) -> str:
-    """What broke, and how to see it again."""
+    """Describe a failed seed and the command that replays it."""
     again = f".venv/bin/python -m lab.simulator --seed {broken.seed} --verbose"
     return f"seed {broken.seed}: {broken.broken}\n  see it again: {again}\n"
 

@@ -1,8 +1,8 @@
-"""Simulated resources of one machine: what an agent does to them, how long it takes, how it fails.
+"""Simulates the resources of one machine and the agents that operate on them.
 
-A resource counts as active from the begin of a start (it may already have touched the data) to the successful end of
-a stop, or until the machine loses its power. What an agent finds and what is true are two things: it looks for the
-resource at the place that its parameters name, and can't stop what something else holds.
+A resource is active from the beginning of its start, which may already touch data, until a successful stop or a power
+cut. An agent's result can differ from the real state: the agent checks only the location that its parameters name, and
+cannot stop a resource that another program is using.
 """
 
 from __future__ import annotations
@@ -24,36 +24,44 @@ if TYPE_CHECKING:
     from lrmd.messages import AgentTraits
 
 ABSENT_CODES = (OcfExit.NOT_INSTALLED, OcfExit.NOT_CONFIGURED)
-"""An agent that says this has touched nothing."""
+"""The exit codes with which a failed start has had no effect."""
 FENCE_ACTIONS = ("off", "reboot", "on", "status", "list", "metadata", "meta-data")
 
 
 @dataclass
 class AgentFault:
-    """What goes wrong with an operation of a resource on this machine, and how often."""
+    """A fault that affects the next `times` executions of one agent action."""
 
     kind: str
-    """fail: the exit code below; hang: never ends by itself; slow: takes long; lie: says that it is not running; lost:
-    does nothing, and nobody hears how it ended; of `migrate_to` also one of the failures of `hypervisor`."""
+    """How the action misbehaves.
+
+    - `fail`: it exits with `code`.
+    - `hang`: it runs until it is killed.
+    - `slow`: it takes longer.
+    - `lie`: it reports a running resource as stopped.
+    - `lost`: it has no effect, and its result is lost.
+
+    For `migrate_to`, the kind may also be a failure mode from `hypervisor`.
+    """
     times: int
     code: int = OcfExit.GENERIC
     until_started: bool = False
-    """It goes on until the resource is started again, however often that is."""
+    """Whether the fault ignores `times` and lasts until the resource is restarted."""
     lasts_ms: int | None = None
     """How long the operation takes."""
 
 
 @dataclass(eq=False)
 class AgentRun:
-    """An agent's process."""
+    """A running agent process."""
 
     run_id: int
     operation: Operation
     began: int
     report: Callable[[AgentExited | AgentNotRun], None] | None
-    """To the lrmd that started it; None when that one died."""
+    """Delivers the result to the executor that started the agent. None if that executor has died."""
     gone: Callable[[], None] | None = None
-    """To a later lrmd that waits for it."""
+    """Notifies a replacement executor that the agent has exited."""
     fault: AgentFault | None = None
     transfer: Transfer | None = None
     over: bool = False
@@ -66,27 +74,27 @@ class SimulatedResources:
         self._machine = machine
         self._world = machine.world
         self.active: dict[str, str] = {}
-        """Resource -> `started`, or `dirty` (a start or stop was cut off or failed: nobody can rely on it)."""
+        """Each active resource's state: `started`, or `dirty` during a start or after a failed start or stop."""
         self.promoted: dict[str, None] = {}
-        """From the begin of a promotion to the good end of a demotion or a stop."""
+        """The resources whose promotion has begun and that have not been demoted or stopped since."""
         self._containers: dict[str, str] = {}
-        """By resource, that in which its agent was run last."""
+        """For each resource, the container in which its agent last ran."""
         self.held: set[str] = set()
-        """Resources that something else than their agent holds: a bind mount, a container."""
+        """The resources that are in use outside the agent's control, such as by a bind mount or container."""
         self._places: dict[str, str] = {}
-        """Where resources with a parameter `place` were started."""
+        """The value of the `place` parameter with which each resource was started."""
         self._left_behind: set[str] = set()
-        """Still active in truth, after a stop that said that all is well."""
+        """The resources that are still active although their stop reported success."""
         self.traits: AgentTraits | None = None
-        """What the meta-data of all agents says."""
+        """The capabilities that every agent's metadata declares."""
         self.executions: dict[int, AgentRun] = {}
         self.faults: dict[tuple[str, str], AgentFault] = {}
         self._frozen: list[AgentRun] = []
 
-    # -- life of the machine ---------------------------------------------------------------------------------------
+    # Machine events
 
     def power_off(self) -> None:
-        """Everything is gone."""
+        """Discard all running agents and resources."""
         for execution in self.executions.values():
             execution.over = True
         self.executions.clear()
@@ -97,44 +105,44 @@ class SimulatedResources:
         self.held.clear()
 
     def lose_disks(self) -> None:
-        """A fabric cut the machine off: what runs here can't touch the data any more."""
+        """Record that fabric fencing has cut this machine's resources off from their data."""
         for resource in [*self.active, *self._left_behind, *map(promotion_of, self.promoted)]:
             self._watch.gone(self._machine.name, resource)
 
     def get_disks_back(self) -> None:
-        """And now it can again."""
+        """Record that this machine's resources can access their data again."""
         for resource in [*self.active, *self._left_behind]:
             if resource not in self._machine.cluster.scenario.fence_devices:
                 self._watch.activated(self._machine.name, resource)
 
     def let_go(self, resource: str) -> None:
-        """What held a resource is gone."""
+        """End the outside use that prevented a resource from stopping."""
         self.held.discard(resource)
         if resource in self._left_behind:
             self._left_behind.discard(resource)
             self._watch.gone(self._machine.name, resource)
 
     def executor_died(self) -> None:
-        """Agents go on; their results go to nobody."""
+        """Let the running agents continue, but discard their results."""
         for execution in self.executions.values():
             execution.report = None
         for run_id, note in self._machine.disk.run.notes.items():
             if run_id not in self.executions and _makes_known(note.operation):
-                # It ended in the same instant: the executor did not get to know of it.
+                # The agent had just exited, but the executor had not yet received the result.
                 self.active.pop(note.operation.resource, None)
 
     def resume(self) -> None:
-        """After a pause: agents that would have ended meanwhile end now."""
+        """Finish the agents that would have exited while the machine was paused."""
         frozen, self._frozen = self._frozen, []
         for execution in frozen:
             self._end(execution)
 
     def is_changing(self) -> bool:
-        """Whether something is being started or stopped."""
+        """Return whether any resource is starting or stopping."""
         return any(execution.operation.action in ("start", "stop") for execution in self.executions.values())
 
     def lay(self, resource: str, container: str = "", *, promoted: bool = False) -> None:
-        """It is active from before the simulation."""
+        """Mark a resource as already running before the simulation begins."""
         self.active[resource] = "started"
         if container:
             self._containers[resource] = container
@@ -143,7 +151,7 @@ class SimulatedResources:
         self._machine.cluster.resource_changed(self._machine, resource)
 
     def crash(self, resource: str) -> bool:
-        """The resource's process dies by itself; whether it was running."""
+        """Crash a resource, and return whether it was running."""
         if self.active.get(resource) != "started":
             return False
         self._vanish(resource)
@@ -162,7 +170,7 @@ class SimulatedResources:
         cluster.invariants.beside.began(self._machine.name, operation, cluster.in_flight(self._machine.name))
         cluster.invariants.interruption.began(self._machine.name, operation)
         self.executions[run_id] = execution
-        # Without a resource the device is asked itself.
+        # An operation without a resource queries the device directly.
         if operation.agent.standard == "stonith" and (operation.action in FENCE_ACTIONS or not operation.resource):
             self._machine.cluster.power.ask(
                 self._machine, operation, lambda code, out: self._fenced(execution, code, out)
@@ -245,7 +253,7 @@ class SimulatedResources:
         return OcfExit.OK
 
     def _sees_what_holds(self, resource: str) -> bool:
-        """Whether the agent looks for others that use the resource before it says that it is stopped."""
+        """Return whether the agent's stop action detects that the resource is still in use."""
         return resource in self.held
 
     def _fail(self, operation: Operation, code: int) -> int:
@@ -273,7 +281,7 @@ class SimulatedResources:
         return OcfExit.OK
 
     def signal(self, run_id: int) -> None:
-        """SIGTERM or SIGKILL to an agent's process group: it ends soon, its work half done."""
+        """Kill an agent after a short delay, leaving its action incomplete."""
         execution = self.executions.get(run_id)
         if execution is not None:
             self._world.after(self._world.delay(*self._machine.cluster.tempo.signal), lambda: self._killed(execution))
@@ -313,19 +321,19 @@ class SimulatedResources:
             )
         else:
             if _makes_known(execution.operation):
-                # A device is known only where an executor knows it, and the one that ordered this is dead.
+                # A started fence device exists only in its executor, and that executor has died.
                 self.active.pop(execution.operation.resource, None)
             if execution.gone is not None:
                 execution.gone()
 
-    # -- what is active --------------------------------------------------------------------------------------------
+    # Resource state
 
     @property
     def _watch(self) -> ResourceWatch:
         return self._machine.cluster.invariants.resources
 
     def _is_meant(self, operation: Operation) -> bool:
-        """Whether an operation is about the place at which the resource was started."""
+        """Return whether an operation has the same `place` parameter as the resource's start."""
         return operation.parameters.get("place", "") == self._places.get(operation.resource, "")
 
     def _activate(self, operation: Operation) -> None:
@@ -338,8 +346,8 @@ class SimulatedResources:
         if self.active.get(operation.resource) == "started":
             self._watch.started_again(self._machine.name, operation)
         self.active.setdefault(operation.resource, "dirty")
-        # Starting a fence device only makes it known on a node: it has to be possible before the node that had it
-        # is fenced, and touches no data.
+        # Starting a fence device only registers it and touches no data. It must be possible before the device's
+        # previous node is fenced.
         if operation.agent.standard != "stonith":
             self._watch.activated(self._machine.name, operation.resource, self._in_maintenance)
             self._machine.cluster.invariants.fencing.started(self._machine)
@@ -354,10 +362,10 @@ class SimulatedResources:
             self.active[resource] = "dirty"
 
     def _deactivate(self, operation: Operation) -> None:
-        """It was stopped, or its start touched nothing.
+        """Mark a resource as inactive after a stop, or after a start that had no effect.
 
-        A stop that nobody ordered is heard of by the DC that this node has joined; else it tells what it has when it
-        joins one.
+        The DC learns of a local stop only if the node has joined it. Otherwise the node reports its state in the next
+        join.
         """
         was_active = self.active.pop(operation.resource, None) is not None
         self._machine.cluster.resource_changed(self._machine, operation.resource)
@@ -369,7 +377,7 @@ class SimulatedResources:
         self._stopped(operation.resource, heard=heard)
 
     def _stopped(self, resource: str, *, heard: bool) -> None:
-        """So is all that was inside."""
+        """Record that a resource has stopped, together with any resources inside it."""
         for name in (resource, *self._inside(resource)):
             self.active.pop(name, None)
             self._demote(name, heard=heard)
@@ -383,7 +391,7 @@ class SimulatedResources:
         return [name for name, around in self._containers.items() if around == container]
 
     def _vanish(self, resource: str) -> None:
-        """It is gone without anybody's order."""
+        """Record that a resource has ended without a stop operation."""
         self.active.pop(resource, None)
         self._machine.cluster.resource_changed(self._machine, resource)
         self._watch.gone(self._machine.name, resource)
@@ -394,5 +402,5 @@ class SimulatedResources:
 
 
 def _makes_known(operation: Operation) -> bool:
-    """Whether an operation makes a fence device known to the executor, or unknown."""
+    """Return whether an operation can register or unregister a fence device in the executor."""
     return operation.agent.standard == "stonith" and not operation.interval_ms

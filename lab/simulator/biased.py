@@ -1,6 +1,6 @@
-"""Cores that let both of two nodes go on where one may.
+"""Deliberate arbiter defects that let both nodes of a partitioned two-node cluster continue.
 
-Only seeds with something between two nodes can catch them (`scenario.FIRST_OF_TWO`).
+Only seeds with a tiebreaker can detect them (`scenario.FIRST_OF_TWO`).
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from lab.simulator.replacing import replaced
 
 
 def an_arbiter_agrees_with_everybody() -> AbstractContextManager[None]:
-    """Whoever asks gets the vote, whoever has it."""
+    """Make the arbiter grant its vote to every node that asks."""
 
     def judge(_arbiter: Arbiter, _vote: CastingVote, ask: Ask, _now: Milliseconds, *, known: bool) -> CastingVote:
         return CastingVote(ask.sender.name, ask.view)
@@ -25,7 +25,7 @@ def an_arbiter_agrees_with_everybody() -> AbstractContextManager[None]:
 
 
 def a_silent_arbiter_is_taken_for_none() -> AbstractContextManager[None]:
-    """A node that gets no answer goes on, whatever the other one was told."""
+    """Make a node continue if the arbiter does not reply, even if its peer has the vote."""
     return replaced((ArbitersVote, "_goes_without", lambda _vote: True))
 
 

@@ -1,6 +1,6 @@
-"""Cores with one defect each, to prove that the simulator would see it.
+"""Deliberate defects in the cores, which verify that the simulator detects invariant violations.
 
-Each is the real core with one method replaced by a wrong one while the context lasts.
+Each function returns a context manager that temporarily replaces part of a real core.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ from pengine.graph import Action, Synapse
 
 
 def no_quorum_check() -> AbstractContextManager[None]:
-    """Every view has quorum."""
+    """Give every view quorum."""
 
     def result(core: QuorumCore, *_: object) -> Quorum:
         return Quorum(True, "majority", len(core.nodes), len(core.nodes), config_writes=True)
@@ -50,7 +50,7 @@ def no_quorum_check() -> AbstractContextManager[None]:
 
 
 def start_before_fencing_is_confirmed() -> AbstractContextManager[None]:
-    """A node counts as down as soon as its fencing was asked for."""
+    """Treat a node as down as soon as its fencing is requested."""
     real = FencingOrders.fire
 
     def fire(orders: FencingOrders, action: Action, now: Milliseconds) -> None:
@@ -62,7 +62,7 @@ def start_before_fencing_is_confirmed() -> AbstractContextManager[None]:
 
 
 def a_silent_node_counts_as_down() -> AbstractContextManager[None]:
-    """A lost node is recorded as one that was fenced."""
+    """Record a lost node as fenced."""
 
     def gone(view: CibView, name: str, *, clean: bool) -> list[Request]:
         return view.fenced(name)
@@ -71,7 +71,7 @@ def a_silent_node_counts_as_down() -> AbstractContextManager[None]:
 
 
 def acknowledge_before_fsync() -> AbstractContextManager[None]:
-    """What is being written counts as kept, and is announced as such before the disk has it."""
+    """Report a CIB write as durable before it reaches the disk."""
     real = Persister._write  # noqa: SLF001
 
     def write(persister: Persister, parts: ConfigurationParts, point: HistoryPoint) -> list[PersisterEffect]:
@@ -88,7 +88,7 @@ def acknowledge_before_fsync() -> AbstractContextManager[None]:
 
 
 def reused_generation() -> AbstractContextManager[None]:
-    """A new life has the generation of the one before."""
+    """Give a new incarnation the generation of the previous one."""
 
     def begin(promises: DurablePromises) -> Persist:
         asked = promises.asked
@@ -99,12 +99,12 @@ def reused_generation() -> AbstractContextManager[None]:
 
 
 def vote_before_fsync() -> AbstractContextManager[None]:
-    """A vote counts before it is on disk, so that a crash lets the node vote again for the same number."""
+    """Count a vote before it is on disk, so that a node can vote twice for one view number after a crash."""
     return replaced((DurablePromises, "covers", lambda _promises, _number: True))
 
 
 def stale_orders_accepted() -> AbstractContextManager[None]:
-    """Neither the member nor its executor looks at who orders, and when that was."""
+    """Make members and executors accept action requests from any DC and term."""
     return replaced(
         (AcceptedDc, "obeys", lambda _accepted_dc, _term: True),
         (OrderGate, "refusal", lambda _gate, _stamp, *, stops: None),
@@ -112,12 +112,12 @@ def stale_orders_accepted() -> AbstractContextManager[None]:
 
 
 def operations_in_flight_forgotten() -> AbstractContextManager[None]:
-    """A new DC is not told what is in flight, and does it once more."""
+    """Hide pending operations from a new DC, which then repeats them."""
     return replaced((OpenOrders, "in_flight", lambda _open_orders: ()))
 
 
 def results_lost() -> AbstractContextManager[None]:
-    """Every fifth result goes nowhere."""
+    """Discard every fifth operation result."""
     real = Recorder.keep
 
     def keep(recorder: Recorder, result: Finished, now: Milliseconds) -> None:
@@ -128,7 +128,7 @@ def results_lost() -> AbstractContextManager[None]:
 
 
 def patches_without_a_version_check() -> AbstractContextManager[None]:
-    """A member takes itself for being in step, and applies whatever patch comes."""
+    """Make a replica assume that it is synchronised and apply every patch."""
 
     def announced(replica: Replica, _message: Announce, now: Milliseconds) -> list[Effect]:
         return replica._now_in_step(replica.point, now)  # noqa: SLF001
@@ -144,7 +144,7 @@ def patches_without_a_version_check() -> AbstractContextManager[None]:
 
 
 def the_dcs_own_cib_always_wins() -> AbstractContextManager[None]:
-    """When nodes meet, the DC does not look at the others' histories."""
+    """Make the DC keep its own CIB in a join, even if a member has a newer one."""
 
     def own(candidates: list[JoinMember], me: str) -> JoinMember:
         return next((one for one in candidates if one.member.name == me), candidates[0])
@@ -153,7 +153,7 @@ def the_dcs_own_cib_always_wins() -> AbstractContextManager[None]:
 
 
 def actions_do_not_wait_for_their_inputs() -> AbstractContextManager[None]:
-    """A start does not wait for the stop elsewhere."""
+    """Execute the actions of a transition without waiting for their prerequisites."""
     real = Transition._read  # noqa: SLF001
 
     def read(transition: Transition, position: int, synapse: Synapse) -> None:
@@ -163,12 +163,12 @@ def actions_do_not_wait_for_their_inputs() -> AbstractContextManager[None]:
 
 
 def leftovers_not_awaited() -> AbstractContextManager[None]:
-    """A new executor does not care for the agents that an earlier one left running."""
+    """Make a new executor ignore the agents that its predecessor left running."""
     return replaced((Executor, "_adopt", lambda _executor, _leftover, _saved: None))
 
 
 def what_is_in_flight_is_decided_about() -> AbstractContextManager[None]:
-    """The policy engine's graph has also what depends on operations that are in flight."""
+    """Schedule actions for resources that still depend on pending operations."""
     return replaced((pengine.worker, "beside", lambda graph, _cluster, _components, _busy: graph))
 
 

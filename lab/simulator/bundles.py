@@ -14,6 +14,6 @@ def meta(name: str, values: dict[str, object]) -> str:
 
 
 def scores(node: str) -> str:
-    """The attributes by which a node may have a promoted instance."""
+    """Return the promotion score attributes that allow a node to run a promoted instance."""
     pairs = (f'<nvpair id="{node}-{name}" name="{promotion_score_name(name)}" value="10"/>' for name in PROMOTABLE)
     return f'<instance_attributes id="nodes-{node}">{"".join(pairs)}</instance_attributes>'

@@ -27,7 +27,7 @@ FILE = ROOT / "tests/simulation/campaign.json"
 GOAL = 100_000
 PACKAGES = ("cib", "crmd", "heartbeat", "ipc", "lab/simulator", "lrmd", "pengine", "remoted", "stonith")
 BATCH = 12
-"""Seeds for each process between two writes of the sums, at which the processes wait for each other."""
+"""The number of seeds per process between two saves of the campaign file."""
 COVERED = {
     "hit": "kinds of faults",
     "struck": "states in which a daemon was killed or stopped",
@@ -39,7 +39,7 @@ COVERED = {
     "writes": "",
     "bursts": "",
 }
-"""How the counters begin that are kept, and what the sums call them."""
+"""The prefixes of the saved counters, with their labels in the report."""
 _EVENTS = ("takeovers", "fencings", "elections", "views", "reads", "live migrations", "migrations with a remote host")
 
 
@@ -50,7 +50,7 @@ class Version(msgspec.Struct, forbid_unknown_fields=True):
     """The commit at which the version was first run."""
     seeds: int = 0
     faults: int = 0
-    """The faults that hit something, in seeds that held all promises."""
+    """The number of faults that took effect in seeds that passed."""
     broken: list[int] = []
     code: str = ""
     """The `code_digest`, which identifies the version."""
@@ -103,7 +103,7 @@ _BEGINNINGS = tuple(f"{each} " for each in COVERED)
 
 
 def main() -> int:
-    """Return 1 if a seed broke a promise on the version that was run."""
+    """Run the campaign, and return 1 if a seed has failed on this version."""
     parser = argparse.ArgumentParser(prog="python -m lab.simulator.campaign", description=__doc__.splitlines()[0])
     parser.add_argument("--faults", type=int, default=GOAL, help=f"the goal for this version (default {GOAL})")
     parser.add_argument("--seconds", type=float, default=float("inf"), help="begin no seed after this time")
@@ -140,12 +140,12 @@ def code_digest(root: Path) -> str:
 
 
 def read(path: Path) -> Campaign:
-    """An empty one where there is no file."""
+    """Read the campaign file, or return an empty campaign if it does not exist."""
     return msgspec.json.decode(path.read_bytes(), type=Campaign) if path.exists() else Campaign()
 
 
 def write(path: Path, campaign: Campaign) -> None:
-    """All of it or nothing."""
+    """Replace the campaign file atomically."""
     begun = path.with_suffix(".begun")
     begun.write_bytes(msgspec.json.format(msgspec.json.encode(campaign), indent=1) + b"\n")
     begun.replace(path)

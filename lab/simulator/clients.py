@@ -1,4 +1,4 @@
-"""The people and programs that use the simulated cluster: configuration changes, standby, cleanup."""
+"""Simulates administrators' commands, such as configuration changes, standby and cleanup."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ MARK = "mark-"
 
 
 class Administrators:
-    """Asks controllers at random, as tools on that node would; remembers what was acknowledged."""
+    """Sends client requests to random controllers and records which changes were acknowledged."""
 
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
@@ -30,11 +30,11 @@ class Administrators:
         self._waiting: dict[int, Callable[[ClientReply], None]] = {}
 
     def expected_resources(self) -> tuple[str, ...]:
-        """What has to run when everything is well."""
+        """Return the resources that must run in a healthy cluster."""
         return self._cluster.scenario.primitives + self._cluster.scenario.fence_devices
 
     def answered(self, reply: ClientReply) -> None:
-        """A controller answered."""
+        """Pass a controller's reply to the callback of its request."""
         done = self._waiting.pop(reply.id, None)
         if done is not None:
             done(reply)
@@ -45,7 +45,10 @@ class Administrators:
         done: Callable[[ClientReply], None] | None = None,
         at: SimulatedMachine | None = None,
     ) -> str:
-        """Ask a controller that runs, or that of one node; returns the node's name (empty when none runs)."""
+        """Send a request to the controller on `at`, or to a random one.
+
+        Return the node's name, or an empty string if no such controller is running.
+        """
         machines = self._cluster.machines.values() if at is None else (at,)
         running = [machine for machine in machines if machine.controller is not None]
         if not running:
@@ -65,7 +68,7 @@ class Administrators:
         self.ask(lambda number: ApplyCib(number, requests))
 
     def write_mark(self, number: int) -> None:
-        """Write a mark into the configuration; once it is acknowledged it must never be missing."""
+        """Add a numbered marker option to the configuration. Once acknowledged, it must never be lost."""
         name = f"{MARK}{number}"
         served = self._served()
 
@@ -82,7 +85,10 @@ class Administrators:
         self.ask(lambda number: ApplyCib(number, (_new_option(name),)), done)
 
     def force_change(self, number: int, at: SimulatedMachine) -> None:
-        """`crm --force configure …`. What a minority has kept may be put aside later: it is no mark."""
+        """Force a configuration change, as `crm --force configure` does.
+
+        The change is not tracked as a marker, because a minority's configuration may later be replaced.
+        """
         name, before = f"forced-{number}", self._serving_with(at)
 
         def done(reply: ClientReply) -> None:
@@ -94,7 +100,7 @@ class Administrators:
         self.ask(lambda number: ApplyCib(number, (_new_option(name),), force=True), done, at)
 
     def _serving_with(self, machine: SimulatedMachine) -> list[tuple[ControllerProcess, Term]]:
-        """The controllers of a node's view, each with its term; none unless all of them serve in the same one."""
+        """Return the controllers in a node's view with their terms, or an empty list unless all follow one DC."""
         own = machine.controller
         if own is None:
             return []
@@ -103,64 +109,64 @@ class Administrators:
         return serving if len(serving) == len(own.lives()) else []
 
     def _served(self) -> list[object]:
-        """The controllers that serve a DC, each with its term; none unless that is one and the same."""
+        """Return all controllers that follow a DC with their terms, or an empty list if the terms differ."""
         running = (machine.controller for machine in self._cluster.machines.values())
         serving = [(each, each.term()) for each in running if each is not None and each.core.dc]
         return list(serving) if len({term for _, term in serving}) == 1 else []
 
     def prefer(self, resource: str, node: str) -> None:
-        """`crm resource move` as an administrator would do it: a location constraint."""
+        """Move a resource by adding a location constraint that prefers `node`."""
         xml = f'<rsc_location id="cli-prefer-{resource}" rsc="{resource}" node="{node}" score="500"/>'
         request = Request(op="modify", section="constraints", xml=xml.encode(), allow_create=True)
         self.apply(request)
 
     def ban(self, resource: str, node: str) -> None:
-        """`crm resource ban`, in the place of an earlier one."""
+        """Ban a resource from a node, replacing any earlier ban."""
         xml = f'<rsc_location id="cli-ban-{resource}" rsc="{resource}" node="{node}" score="-INFINITY"/>'
         request = Request(op="modify", section="constraints", xml=xml.encode(), allow_create=True)
         self.apply(request)
 
     def end_ban(self, resource: str) -> None:
-        """`crm resource clear` of it."""
+        """Remove a resource's ban."""
         request = Request(op="delete", xpath=f"/cib/configuration/constraints/rsc_location[@id='cli-ban-{resource}']")
         self.apply(request)
 
     def refresh(self, resource: str, node: str = "", at: SimulatedMachine | None = None) -> None:
-        """`crm resource refresh`, on one node or on all."""
+        """Simulate `crm resource refresh` on one node or on all nodes."""
         self.ask(lambda number: CleanupResource(number, resource, node, refresh=True), at=at)
 
     def set_standby(self, node: str, *, on: bool) -> None:
-        """`crm node standby` and `online`."""
+        """Put a node in standby or bring it back online."""
         self.ask(lambda number: UpdateAttribute(number, node, "standby", "on" if on else "off", "forever"))
 
     def set_attribute(self, node: str, name: str, value: str) -> None:
-        """`crm node attribute NODE set`."""
+        """Set a permanent node attribute."""
         self.ask(lambda number: UpdateAttribute(number, node, name, value, "forever"))
 
     def set_maintenance(self, *, on: bool) -> None:
-        """`crm configure property maintenance-mode=…`."""
+        """Turn cluster-wide maintenance mode on or off."""
         request = set_property("maintenance-mode", "true" if on else "false")
         self.apply(request)
 
     def put_at(self, place: str) -> None:
-        """`crm resource param share set place`; where the resource was deleted it is created again."""
+        """Set the `place` parameter of the `MOVABLE` resource, recreating the resource if it was deleted."""
         request = Request(op="modify", section="resources", xml=movable(place).encode(), allow_create=True)
         self.apply(request)
 
     def delete_movable(self) -> None:
-        """`crm --force configure delete` of a resource that runs."""
+        """Delete the `MOVABLE` resource without stopping it first."""
         request = Request(op="delete", xpath=f"/cib/configuration/resources/primitive[@id='{MOVABLE}']")
         self.apply(request)
 
     def end_standby(self) -> None:
-        """All nodes online again, and everything managed."""
+        """Bring all nodes back online and end maintenance mode."""
         if self._cluster.scenario.maintenance:
             self.set_maintenance(on=False)
         for name in self._cluster.all_machines:
             self.set_standby(name, on=False)
 
     def cleanup(self) -> None:
-        """`crm resource cleanup` of everything."""
+        """Clean up the failures of all resources."""
         self.ask(lambda number: CleanupResource(number), lambda reply: self._cleaned(reply))
 
     def _cleaned(self, reply: ClientReply) -> None:

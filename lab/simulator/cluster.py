@@ -1,4 +1,4 @@
-"""All machines of a simulated cluster, the network and the power switch between them, and the people who use it."""
+"""Assembles a simulated cluster from machines, a network, fence devices and clients."""
 
 from __future__ import annotations
 
@@ -35,14 +35,14 @@ if TYPE_CHECKING:
 
 
 CHECK_REST_MS = 1_000
-"""How often a cluster that says that it is idle is looked at."""
+"""The interval between checks of an idle cluster."""
 
 
 class SimulatedCluster:
-    """Made from a scenario; `start` begins it."""
+    """A cluster that is built from a scenario. Its machines are off until `start` is called."""
 
     def __init__(self, world: World, scenario: Scenario, content: bytes = b"", tempo: Tempo | None = None) -> None:
-        """`content`: the first cib.xml, where it is not the scenario's."""
+        """Build the cluster. `content` is the initial cib.xml, and defaults to the scenario's configuration."""
         self.tempo = tempo or Tempo(event_us=scenario.event_us)
         self.world = world
         self.scenario = scenario
@@ -70,11 +70,11 @@ class SimulatedCluster:
 
     @property
     def third_party(self) -> str:
-        """The place in the network of what decides between two nodes."""
+        """The network name of the cluster's tiebreaker."""
         return ARBITER if self.scenario.third_party == "arbiter" else ROUTER
 
     def start(self) -> None:
-        """Power on within a second of each other, and queue what the scenario says."""
+        """Power on all machines within one second, and schedule the scenario's faults and writes."""
         self.arbiter.start()
         for machine in self.all_machines.values():
             self.world.after(self.world.rng.randint(0, 1000), machine.power_on)
@@ -89,11 +89,11 @@ class SimulatedCluster:
     # -- what a cluster that is played does otherwise ----------------------------------------------------------------
 
     def make_messaging(self, machine: SimulatedMachine) -> SimulatedSupervisor:
-        """The messaging layer of a node that starts it."""
+        """Create the messaging daemon for a machine."""
         return MessagingProcess(machine)
 
     def tell(self, name: str, event: object) -> None:
-        """Something comes to a node's messaging layer over the network."""
+        """Send an event from the tiebreaker to a node's messaging daemon."""
         self.network.datagram(self.third_party, name, lambda: self._arrives(name, event))
 
     def _arrives(self, name: str, event: object) -> None:
@@ -102,7 +102,7 @@ class SimulatedCluster:
             messaging.post(event)
 
     def in_flight(self, node: str) -> list[tuple[str, Operation]]:
-        """What runs on the nodes that are known to the DC that a node serves."""
+        """Return the operations in progress on all members that follow the same DC as `node`."""
         served = self._served_by(self.all_machines[node])
         return [
             (machine.name, execution.operation)
@@ -113,7 +113,7 @@ class SimulatedCluster:
         ]
 
     def _served_by(self, machine: SimulatedMachine) -> tuple[int, str] | None:
-        """The view and its DC; None without one."""
+        """Return a machine's view number and DC, or None if it has no DC."""
         state = machine.controller_state()
         return (state.view, state.dc) if state is not None and state.dc else None
 
@@ -158,7 +158,7 @@ class SimulatedCluster:
         self.world.after(CHECK_REST_MS, self._check_rest)
 
     def boot_later(self, machine: SimulatedMachine, delay_ms: int) -> None:
-        """Power comes back after the delay, unless it did meanwhile."""
+        """Power on a machine after a delay, unless it is already on or a fence device keeps it off."""
 
         def boot() -> None:
             if not machine.powered and self.power.has_power(machine.name):
@@ -167,7 +167,7 @@ class SimulatedCluster:
         self.world.after(delay_ms, boot)
 
     def dc(self) -> SimulatedMachine | None:
-        """The machine whose controller acts as DC (the first, where two partitions have one each)."""
+        """Return the machine of the DC, or of the first DC if several partitions have one."""
         for machine in self.machines.values():
             if machine.controller is not None and machine.controller.is_dc():
                 return machine
@@ -178,7 +178,7 @@ class SimulatedCluster:
         self.world.trace(machine.name, "power on" if machine.powered else f"power off: {reason}")
 
     def heal(self) -> None:
-        """No more faults: power, network, clocks, disks and agents are well from now on."""
+        """Repair all faults of power, network, clocks, disks and agents."""
         self.world.trace("fault", "everything heals")
         self.network.heal()
         self.power.restore()
@@ -199,7 +199,7 @@ class SimulatedCluster:
                 machine.start_messaging()
 
     def unsettled(self) -> str:
-        """Why the cluster is not yet where promise 7 wants it; empty when it is."""
+        """Return the reason why the cluster has not converged, or an empty string if it has."""
         for machine in self.machines.values():
             if machine.controller is None or machine.messaging is None or machine.executor is None:
                 return f"{machine.name}: a daemon is missing"

@@ -1,4 +1,4 @@
-"""Faults that strike in the very moment of another one, which chance alone brings about in few seeds."""
+"""Faults that are timed to coincide with another fault, which random timing rarely achieves."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ if TYPE_CHECKING:
 
 LOOK_MS = 10
 WAITS_MS = 6_000
-"""For the moment in which to strike."""
+"""How long a fault waits for its trigger condition."""
 
 
 def restart_in_a_new_view(cluster: SimulatedCluster, rng: random.Random) -> str:
-    """A node is lost. Just after the view without it a second one is reset, and the disk of a third one hangs."""
+    """Power off a node. As soon as the next view is installed, reset a second node and hang a third node's disk."""
     machines = _shuffled(cluster, rng)
     witness, restarted, lost = machines[0], machines[1], machines[-1]
     views = cluster.invariants.membership
@@ -35,7 +35,7 @@ def restart_in_a_new_view(cluster: SimulatedCluster, rng: random.Random) -> str:
 
 
 def orders_behind_a_view(cluster: SimulatedCluster, rng: random.Random) -> str:
-    """The DC's controller stands still while a node is lost, and finds a request before it finds the new view."""
+    """Stall the DC while a node is lost, so that it handles a client request before it learns of the new view."""
     dc = cluster.dc()
     if dc is None or dc.controller is None:
         return "(no DC)"
@@ -52,7 +52,7 @@ def orders_behind_a_view(cluster: SimulatedCluster, rng: random.Random) -> str:
 
 
 def orders_into_the_void(cluster: SimulatedCluster, rng: random.Random) -> str:
-    """A node is to give up what it runs. Its executor hangs with the orders unread, and is killed."""
+    """Put a node in standby, then kill its stalled executor before it reads the stop requests."""
     busy = [each for each in _shuffled(cluster, rng) if each.resources.active]
     if not busy:
         return "(nothing runs)"
@@ -67,7 +67,7 @@ def orders_into_the_void(cluster: SimulatedCluster, rng: random.Random) -> str:
 
 
 def new_dc_amid_a_fencing(cluster: SimulatedCluster, rng: random.Random) -> str:
-    """A slow device is at a lost node when the DC's controller stands still, so that another one may be elected."""
+    """Stall the DC while a slow device is fencing a node, so that another DC may be elected."""
     dc = cluster.dc()
     if dc is None or dc.controller is None:
         return "(no DC)"
@@ -85,7 +85,7 @@ def new_dc_amid_a_fencing(cluster: SimulatedCluster, rng: random.Random) -> str:
 
 
 def forced_in_a_minority(cluster: SimulatedCluster, rng: random.Random) -> str:
-    """The largest minority is cut off, and an administrator changes the configuration there all the same."""
+    """Partition off the largest possible minority and force a configuration change in it."""
     machines = _shuffled(cluster, rng)
     few = machines[: max(1, (len(machines) - 1) // 2)]
     for one in few:

@@ -1,4 +1,4 @@
-"""The simulated shell of crmd over the real controller core, with the store and the policy engine's worker."""
+"""Simulates the I/O of crmd around the real controller core, including its CIB storage and scheduler."""
 
 from __future__ import annotations
 
@@ -66,11 +66,11 @@ if TYPE_CHECKING:
 SLOW_FSYNC_MS = (200, 3000)
 STILL_HERE_MS = 1000
 DIGEST_EVERY = 8
-"""Of so many versions of a replica's document the digest of one is compared; that of every configuration version."""
+"""Replica digests are compared at every configuration change and after this many status updates."""
 
 
 class ControllerProcess(SimulatedProcess):
-    """crmd."""
+    """A simulated crmd process."""
 
     name = "crmd"
 
@@ -78,14 +78,14 @@ class ControllerProcess(SimulatedProcess):
         super().__init__(machine)
         self.state: ClusterState | None = None
         self.idle_since: int | None = None
-        """Since when it says that nothing is left to do."""
+        """The time since which the controller has reported the cluster as idle."""
         self._messaging: SimulatedSocket | None = None
         self._executor: SimulatedSocket | None = None
         self.store_until = 0
-        """When its last write ended, or will."""
+        """The completion time of the latest CIB write, which may be in the future."""
         self._apart_until = 0
         self.works_apart = 0
-        """What it has given away to be done outside of its events, and not got back."""
+        """The number of background CIB jobs that have not returned yet."""
         self._leaving = False
         self._messaging_gone = False
         settings = ControllerSettings(
@@ -93,7 +93,7 @@ class ControllerProcess(SimulatedProcess):
             incarnation=machine.world.now + 1,
             uuid=f"{machine.name}-{self.pid}-{machine.world.seed:x}",
         )
-        since_boot = settings.incarnation - machine.booted_at  # as the daemon's clock, which begins anew at a boot
+        since_boot = settings.incarnation - machine.booted_at  # Like the daemon's clock, this restarts at boot.
         replica = machine.disk.make_replica(machine.name, since_boot, large=machine.cluster.scenario.large)
         self.core = Controller(
             settings, replica, Fencer(machine.name, machine.world.rng, machine.world.now), machine.world.now
@@ -110,43 +110,43 @@ class ControllerProcess(SimulatedProcess):
         self.machine.controller_started(self)
 
     def clock_set(self) -> None:
-        """Tell the core how the wall clock stands."""
+        """Report the current wall clock offset to the core."""
         self.post(WallClock(BOOT_OFFSET_MS + self.machine.clock_error_ms))
 
     def paused_for(self, duration_ms: int) -> None:
-        """As the daemon does: the pause comes before all that is queued."""
+        """Notify the core of a long pause before any queued event, as the daemon does."""
         if duration_ms > self.machine.cluster.scenario.deadtime_ms:
             self.dispatch(Paused(duration_ms))
 
     def last_seen(self, node: str) -> int:
-        """The life in which a node was last in a view of this controller; 0: never."""
+        """Return the generation that a node last had in this controller's view, or 0 if it was never a member."""
         return self.core._member.membership.last_seen(node)  # noqa: SLF001
 
     def lives(self) -> dict[str, int]:
-        """The members of its view, each with its generation."""
+        """Return the generation of each member of the controller's view."""
         view = self.core._member.membership.view  # noqa: SLF001
         return {member.name: member.generation for member in view.members} if view is not None else {}
 
     def term(self) -> Term:
-        """That of the DC which it has accepted."""
+        """Return the term of the DC that the controller has accepted."""
         return self.core._member.follower.term  # noqa: SLF001
 
     def private(self, node: str) -> dict[str, str]:
-        """The private attributes of a node, as it has them."""
+        """Return this controller's copy of a node's private attributes."""
         return self.core._member.follower.private.of(node)  # noqa: SLF001
 
     def connection_monitor(self, node: str) -> Operation | None:
-        """The recurring operation by which it watches a connection."""
+        """Return the recurring monitor of the connection to a remote node, if there is one."""
         return self.core._member.connections.histories.monitor(node)  # noqa: SLF001
 
     def is_dc(self) -> bool:
-        """Whether it acts as DC."""
+        """Return whether this controller is the DC."""
         return self.core.is_dc
 
     # -- connections -----------------------------------------------------------------------------------------------
 
     def attach_supervisor(self, connection: SimulatedSocket) -> None:
-        """The socket to heartbeat stands; Attach was sent, Welcome follows."""
+        """Start using a new connection to the heartbeat daemon."""
         self.machine.cluster.invariants.orders.controller_begins(self.machine.name, self)
         self._messaging = connection
         connection.handlers[self] = _FromMessaging(self)
@@ -158,7 +158,7 @@ class ControllerProcess(SimulatedProcess):
             self.later(STILL_HERE_MS, self._say_that_it_turns)
 
     def attach_executor(self, connection: SimulatedSocket) -> None:
-        """The socket to lrmd stands; a process that stalls sees that only after the end of the one before."""
+        """Start using a new connection to lrmd. A stalled controller first handles the loss of the previous one."""
         connection.handlers[self] = _FromExecutor(self)
         self.later(0, lambda: self._executor_connected(connection))
 
@@ -167,31 +167,31 @@ class ControllerProcess(SimulatedProcess):
         self.dispatch(ExecutorConnected())
 
     def messaging_ended(self) -> None:
-        """As the daemon: in good order this is the end; otherwise the core has to stop everything."""
+        """Handle the exit of heartbeat: exit after a clean shutdown, otherwise have the core stop all resources."""
         self._messaging = None
         self._messaging_gone = True
         if self._leaving:
             self.die("left in good order")
             return
-        # As the daemon: whatever comes after it has other children, so this process leaves when all is stopped.
+        # A new heartbeat daemon starts its own children, so this process exits once all resources have stopped.
         self.dispatch(HeartbeatGone())
         self.dispatch(FromHeartbeat(StopRequested("the messaging layer of this node died")))
 
     def executor_ended(self) -> None:
-        """lrmd died; after the messaging layer's death this means that everything is stopped."""
+        """Handle the exit of lrmd. If heartbeat has also exited, all resources are stopped and the controller exits."""
         self._executor = None
         self.dispatch(ExecutorGone())
         if self._messaging_gone:
             self.die("nothing is left to control")
 
     def client_asks(self, request: ClientRequest) -> None:
-        """A tool on this node asks."""
+        """Deliver a request from a local client."""
         self.post(ClientAsked(1, request), self.world.delay(1, 5))
 
     # -- the core --------------------------------------------------------------------------------------------------
 
     def dispatch(self, event: object) -> None:
-        """Give an event to the core, perform what it asks for."""
+        """Pass an event to the core and perform its effects."""
         was_dc = self.core.is_dc
         if isinstance(event, Scheduled):
             self._watch.decided(event.graph)
@@ -214,7 +214,7 @@ class ControllerProcess(SimulatedProcess):
         match effect:
             case ToHeartbeat():
                 if isinstance(effect.message, StopReady):
-                    # From here on nothing that it does reaches the others; its document counts for nothing.
+                    # The controller can no longer affect other nodes, so its replica is no longer checked.
                     self._leaving = True
                     self.machine.cluster.invariants.cib.forget(self.machine.name)
                     if self._messaging_gone:
@@ -277,12 +277,12 @@ class ControllerProcess(SimulatedProcess):
             return
         watch = self.machine.cluster.invariants.cib
         watch.version(self.machine.name, version, replaced=replaced)
-        # Of several changes in one event only the last can be looked at: the core is there already.
+        # If one event made several changes, the core has only the last version.
         if version[2] % DIGEST_EVERY == 0 and version == self.version():
             watch.digest(self.machine.name, self.led_by(), self.term().round, version, self.core.document.digest())
 
     def led_by(self) -> str:
-        """The DC whose writes this node's replica follows; empty for none."""
+        """Return the DC whose writes this replica follows, or an empty string if there is none."""
         return self.machine.name if self.core.is_dc else self.core.cluster_state().dc
 
     def _state_changed(self, state: ClusterState) -> None:
@@ -299,7 +299,7 @@ class ControllerProcess(SimulatedProcess):
             invariants.cib.agreed(name, self.names_in_configuration(MARK), tuple(served))
 
     def _is_served_at(self, node: str) -> bool:
-        """Whether a member takes this DC's orders, and so has told it what it has on disk."""
+        """Return whether a member has joined this DC, and has therefore reported its stored CIB version."""
         state = self.machine.cluster.machines[node].controller_state()
         return state is not None and state.dc == self.machine.name
 
@@ -331,7 +331,7 @@ class ControllerProcess(SimulatedProcess):
         self._apart_until = max(self._apart_until, self.world.now + delay)
         self.post(result, self._apart_until - self.world.now)
 
-    # -- policy engine ---------------------------------------------------------------------------------------------
+    # Scheduler
 
     def _schedule(self, effect: ToPolicyEngine) -> None:
         delay = self.world.delay(*self.machine.cluster.tempo.schedule)
@@ -348,20 +348,20 @@ class ControllerProcess(SimulatedProcess):
             self.machine.cluster.decided(self.machine.name, answer)
         self.post(answer, delay)
 
-    # -- for the last checks ---------------------------------------------------------------------------------------
+    # Inspection of the replica
 
     def version(self) -> tuple[int, int, int]:
-        """Version of this replica."""
+        """Return the version of this controller's CIB."""
         version = self.core.document.version
         return (version.admin_epoch, version.epoch, version.num_updates)
 
     def names_in_configuration(self, prefix: str) -> set[str]:
-        """Names of cluster options that begin like this."""
+        """Return the names of the cluster options that start with `prefix`."""
         found = self.core.document.root.iterfind("configuration/crm_config/cluster_property_set/nvpair")
         return {name for name in (str(pair.get("name")) for pair in found) if name.startswith(prefix)}
 
     def unsure(self, resource: str, node: str) -> bool:
-        """Whether the last that this replica knows of a resource on a node is a stop or a monitor that failed."""
+        """Return whether the latest recorded operation of a resource on a node is a failed stop or monitor."""
         known = resource_history(self.core.document, node_id(self.core.document, node), resource)
         singles = [one for one in known if not one.interval_ms]
         newest = max(singles, key=lambda one: one.call_id, default=None)
@@ -371,7 +371,7 @@ class ControllerProcess(SimulatedProcess):
         return stop_failed or any((one.rc, one.status) != (0, 0) for one in monitors)
 
     def recorded_active(self) -> dict[str, set[str]]:
-        """Where each primitive is active, as the history in this replica says."""
+        """Return the nodes on which each primitive is active according to this controller's CIB."""
         outcome = schedule(unpack(self.core.document.copy(), as_run=True), self.machine.wall_seconds(self.world.now))
         return {name: set(place.current) for name, place in outcome.placements.items() if place.current}
 

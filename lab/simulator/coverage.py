@@ -1,4 +1,4 @@
-"""What a storm has covered: the steps of the controllers' state machine, and which of their messages were lost."""
+"""Measures a run's coverage of controller state transitions and lost message types."""
 
 from __future__ import annotations
 
@@ -20,25 +20,25 @@ STEPS = tuple(
     for happened, entry in row.items()
     if isinstance(entry, FsaStep)
 )
-"""All that the table allows."""
+"""All transitions of the controller's state machine."""
 
 
 class PeerMessages:
-    """What controllers have said to each other, and was not handed to the other one."""
+    """Tracks the messages between controllers that were sent but not delivered."""
 
     def __init__(self) -> None:
         self._open: Counter[bytes] = Counter()
 
     def sent(self, payload: bytes, receivers: int) -> None:
-        """To so many."""
+        """Record that a message was sent to the given number of receivers."""
         self._open[payload] += receivers
 
     def delivered(self, payload: bytes) -> None:
-        """To one of them."""
+        """Record that a message reached one receiver."""
         self._open[payload] -= 1
 
     def lost(self) -> Counter[str]:
-        """At the end: how many of each kind."""
+        """Return the number of undelivered messages of each type."""
         found: Counter[str] = Counter()
         for payload, count in (+self._open).items():
             message = decode(payload)
@@ -49,27 +49,27 @@ class PeerMessages:
 
 
 class CountingMessaging(MessagingProcess):
-    """heartbeat, through which all passes that its controller says and hears."""
+    """A simulated heartbeat process that counts its controller's messages and state transitions."""
 
     def __init__(self, machine: SimulatedMachine, messages: PeerMessages) -> None:
         super().__init__(machine)
         self._messages = messages
 
     def dispatch(self, event: object) -> None:
-        """Note what is sent."""
+        """Handle an event, recording any message that the controller sends."""
         if isinstance(event, ControllerSaid) and isinstance(said := event.message, Transmit):
             view = self.machine.cluster.invariants.membership.find(self.machine.name, said.view)
             self._messages.sent(said.payload, len(said.to) or (len(view.members) - 1 if view else 0))
         super().dispatch(event)
 
     def tell(self, kind: str, message: object) -> None:
-        """Note what has arrived."""
+        """Send a message to a child, recording any delivery from a peer."""
         if isinstance(message, Delivered):
             self._messages.delivered(message.payload)
         super().tell(kind, message)
 
     def start_child(self, kind: str) -> None:
-        """A new controller gets a state machine that counts its steps."""
+        """Start a child, and give a new controller a state machine that counts its transitions."""
         before = self.machine.controller
         super().start_child(kind)
         if (controller := self.machine.controller) is not None and controller is not before:

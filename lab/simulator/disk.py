@@ -1,4 +1,4 @@
-"""What a simulated node has on disk: files, what of them was synced, and what a power cut leaves."""
+"""The stored state of a simulated node, and the effect of a power cut on it."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from lrmd.events import NoteOperation, SavedHead, SavedResource, UnfinishedOpera
 
 @dataclass
 class SimulatedRunDirectory:
-    """lrmd's records in the run directory: they survive the process, not the power cut."""
+    """The executor's records in the run directory, which survive a process crash but not a power cut."""
 
     head: SavedHead | None = None
     resources: dict[str, SavedResource] = field(default_factory=dict)
     saved_at: dict[str, int] = field(default_factory=dict)
-    """When the record of a resource was written last, or dropped."""
+    """The time at which each resource's record was last written or deleted."""
     active_order: tuple[str, ...] = ()
     notes: dict[int, NoteOperation] = field(default_factory=dict)
     settled: list[UnfinishedOperation] = field(default_factory=list)
@@ -35,32 +35,33 @@ class Disk:
     cib: tuple[bytes, HistoryPoint | None] = (b"", None)
     """cib.xml and its sidecar, as synced."""
     full: bool = False
-    """The controller's writes fail."""
+    """Whether the controller's writes fail."""
     slow: bool = False
-    """Every fsync takes long."""
+    """Whether every fsync is slow."""
     hangs_until: int = 0
     """No fsync ends before this time."""
 
     def write_first_cib(self, content: bytes) -> None:
-        """An administrator puts a cib.xml there before the first start."""
+        """Install a cib.xml before the node's first start."""
         self.cib = (content, None)
 
     def make_replica(self, node: str, incarnation: int, *, large: bool) -> Replica:
-        """What a controller begins with: what is on disk. `large`: see `Scenario`."""
+        """Load the stored CIB into a replica for a new controller. See `Scenario.large` for `large`."""
         content, point = self.cib
         document = Document.from_bytes(content)
         if point is None:
             point = start(document.version, document.configuration_digest())
         settings = ReplicaSettings(node, incarnation)
         if large:
-            # Every other controller tries each request out on a copy; the rest have only the result examined.
+            # Half of the controllers run each request on a copy in the background. The others only validate the result
+            # there.
             settings = replace(settings, apart_from=0, try_from=0 if incarnation % 2 else settings.try_from)
         return Replica(settings, document, point, kept=self.cib[1] is not None)
 
     def has_in_cib(self, name: str) -> bool:
-        """Whether an element of this id is in the cib.xml that would survive a power cut now."""
+        """Return whether the synced cib.xml contains an element with this id."""
         return f'id="{name}"'.encode() in self.cib[0]
 
     def power_cut(self) -> None:
-        """What is left afterwards: synced state; the run directory is empty after a boot."""
+        """Clear the run directory, as a power cut does. Synced data is kept."""
         self.run = SimulatedRunDirectory()

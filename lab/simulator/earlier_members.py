@@ -1,4 +1,4 @@
-"""Members of release 0.1, as far as the others can tell: they say what it said, and are told nothing that it lacked."""
+"""Makes simulated members use the protocol of the first release, to test mixed-version clusters."""
 
 from __future__ import annotations
 
@@ -41,8 +41,8 @@ _SINCE = (FilesOrder, FilesAnswer, ResetYourself, PrivateChanged, Dampened, OfRe
 
 
 def earlier_members(*names: str) -> AbstractContextManager[None]:
-    """Let these nodes be such members while the context lasts. A message that they could not read is an error."""
-    request, heard = Follower.request, Controller._peer_message  # noqa: SLF001  (the door of all peers)
+    """Make the named nodes behave like release 0.1. Sending them a newer message type raises AssertionError."""
+    request, heard = Follower.request, Controller._peer_message  # noqa: SLF001
     begin = Election._begin  # noqa: SLF001
     gather, recorded = PrivateChanges.gather, PrivateChanges.recorded
 

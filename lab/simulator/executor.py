@@ -1,4 +1,4 @@
-"""The simulated shell of lrmd over the real executor core."""
+"""Simulates the I/O of lrmd around the real executor core."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 
 class ExecutorProcess(SimulatedProcess):
-    """lrmd."""
+    """A simulated lrmd process."""
 
     name = "lrmd"
 
@@ -82,31 +82,31 @@ class ExecutorProcess(SimulatedProcess):
     # -- connections -----------------------------------------------------------------------------------------------
 
     def attach_supervisor(self, connection: SimulatedSocket) -> None:
-        """The socket to heartbeat stands; Attach was sent."""
+        """Start using a new connection to the supervisor."""
         self._supervisor = connection
         connection.handlers[self] = _FromSupervisor(self)
         self.post(SupervisorConnected())
 
     def attach_crmd(self, connection: SimulatedSocket) -> None:
-        """crmd connected."""
+        """Accept a connection from the controller."""
         self._crmd = connection
         connection.handlers[self] = _FromCrmd(self, connection)
         self.post(CrmdConnected())
 
     def supervisor_gone(self) -> None:
-        """The messaging layer's end of the socket closed."""
+        """Handle the loss of the connection to the supervisor."""
         self._supervisor = None
         self._told_view = 0
         self.dispatch(SupervisorGone())
 
     def crmd_gone(self, connection: SimulatedSocket) -> None:
-        """A controller's end of the socket closed; a newer one may be connected already."""
+        """Handle the loss of a controller's connection, unless a newer controller has already connected."""
         if connection is self._crmd:
             self._crmd = None
             self.dispatch(CrmdGone())
 
     def dispatch(self, event: object) -> None:
-        """Give an event to the core, perform what it asks for."""
+        """Pass an event to the core and perform its effects."""
         if isinstance(event, ViewChanged):
             self._told_view = event.state.number
         effects = self.core.handle(_event(event), self.world.now)

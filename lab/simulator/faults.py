@@ -1,4 +1,4 @@
-"""What each kind of fault does to the cluster. Each draws its details from a generator of its own."""
+"""Implements the simulator's general faults. Each fault draws its details from its own random generator."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ FAILURE_CODES = tuple(code for code in OcfExit if OcfExit.OK < code < OcfExit.DE
 
 ODD_CODE = 193
 AMID_MS = 6_000
-"""How long a fault that strikes amid an operation waits for one."""
+"""How long a fault that must interrupt an operation waits for one to begin."""
 AMID_LOOK_MS = 10
 
 
 class Injector:
-    """Carries out faults on a cluster."""
+    """Injects faults into a cluster. Each fault method returns a description for the trace."""
 
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
@@ -42,7 +42,7 @@ class Injector:
         """The objects whose methods are the kinds of faults."""
 
     def inject(self, fault: Fault) -> None:
-        """Make one fault happen now."""
+        """Inject one fault now."""
         rng = random.Random(fault.seed)
         provider = next(each for each in self.providers if hasattr(each, fault.kind))
         action: Callable[[random.Random], str] = getattr(provider, fault.kind)
@@ -66,14 +66,14 @@ class Injector:
     # -- machines and processes ------------------------------------------------------------------------------------
 
     def power_cut(self, rng: random.Random) -> str:
-        """The node loses power and comes back later."""
+        """Cut a node's power and restore it later."""
         machine = self._machine(rng)
         machine.power_off("power cut")
         self._cluster.boot_later(machine, rng.randint(1_500, 25_000))
         return machine.name
 
     def blackout(self, rng: random.Random) -> str:
-        """One node loses power, then, after somebody changed the configuration, all others; all come back."""
+        """Power off one node, change the configuration, then power off the others. All nodes boot again later."""
         first = self._machine(rng)
         first.power_off("blackout")
         change_ms = rng.randint(1_500, 3_000)
@@ -90,7 +90,7 @@ class Injector:
             machine.power_off(reason)
 
     def kill_crmd(self, rng: random.Random) -> str:
-        """SIGKILL to the controller, of the DC every other time."""
+        """Kill a controller, choosing the DC at least half of the time."""
         dc = self._cluster.dc()
         machine = dc if dc is not None and rng.random() < 0.5 else self._machine(rng)
         if machine.controller is not None:
@@ -98,36 +98,36 @@ class Injector:
         return machine.name
 
     def kill_lrmd(self, rng: random.Random) -> str:
-        """SIGKILL to the executor; agents go on."""
+        """Kill an executor. Its agents keep running."""
         machine = self._machine(rng)
         if machine.executor is not None:
             machine.executor.die("SIGKILL")
         return machine.name
 
     def kill_heartbeat(self, rng: random.Random) -> str:
-        """SIGKILL to the messaging layer: a node failure."""
+        """Kill a heartbeat daemon, which the cluster treats as a node failure."""
         machine = self._machine(rng)
         if machine.messaging is not None:
             machine.messaging.die("SIGKILL")
         return machine.name
 
     def kill_heartbeat_and_lrmd(self, rng: random.Random) -> str:
-        """SIGKILL to the messaging layer and the executor at once."""
+        """Kill a node's heartbeat daemon and executor at the same time."""
         machine = self._machine(rng)
         _die(machine.messaging)
         _die(machine.executor)
         return machine.name
 
     def lrmd_dies_amid(self, rng: random.Random) -> str:
-        """An executor dies while it starts or stops something."""
+        """Kill an executor while it is starting or stopping a resource."""
         return self._amid(rng, lambda machine: _die(machine.executor))
 
     def crmd_dies_amid(self, rng: random.Random) -> str:
-        """The DC's controller dies while something is started or stopped."""
+        """Kill the DC's controller while a resource is starting or stopping."""
         return self._amid(rng, lambda machine: _die((self._cluster.dc() or machine).controller))
 
     def slow_dc_dies(self, rng: random.Random) -> str:
-        """The DC's messages are late when its controller dies: its last orders arrive after another was elected."""
+        """Delay the DC's messages and kill it, so that its last requests arrive after a new DC is elected."""
         dc = self._cluster.dc()
         if dc is not None:
             self._cluster.network.slow(dc.name, rng.randint(200, 800))
@@ -135,7 +135,7 @@ class Injector:
         return self._amid(rng, lambda _: _die(dc.controller if dc is not None else None))
 
     def power_fails_amid(self, rng: random.Random) -> str:
-        """A node that starts or stops something, or the DC, loses its power."""
+        """Cut the power of the DC or of the affected node while a resource is starting or stopping."""
         of_dc, back_ms = rng.random() < 0.5, rng.randint(1_500, 25_000)
 
         def cut(machine: SimulatedMachine) -> None:
@@ -146,7 +146,7 @@ class Injector:
         return self._amid(rng, cut)
 
     def _amid(self, rng: random.Random, strike: Callable[[SimulatedMachine], None]) -> str:
-        """A resource crashes, and when some operation for its recovery runs, this happens."""
+        """Crash a resource, and call `strike` once a recovery operation is running."""
         what = self.resource_crash(rng)
         self._strike_when_busy(strike, self._world.now + AMID_MS, rng.randint(0, 400))
         return what
@@ -160,11 +160,11 @@ class Injector:
             self._world.after(AMID_LOOK_MS, lambda: self._strike_when_busy(strike, until, delay_ms))
 
     def short_pause(self, rng: random.Random) -> str:
-        """Nothing runs for less than deadtime."""
+        """Pause a machine for less than deadtime."""
         return self._pause(rng, 100, 900)
 
     def long_pause(self, rng: random.Random) -> str:
-        """Nothing runs for longer than deadtime: the others take over meanwhile."""
+        """Pause a machine for longer than deadtime, which causes a failover."""
         return self._pause(rng, 1_200, 15_000)
 
     def _pause(self, rng: random.Random, low: int, high: int) -> str:
@@ -174,18 +174,18 @@ class Injector:
         return f"{machine.name} {duration} ms"
 
     def controller_stalls(self, rng: random.Random) -> str:
-        """The controller alone does not run, of the DC every other time: the others elect another, it goes on."""
+        """Stall one controller, usually the DC's, possibly until after another DC is elected."""
         dc = self._cluster.dc()
         machine = dc if dc is not None and rng.random() < 0.7 else self._machine(rng)
         return self._stall(machine, machine.controller, rng.randint(200, 14_000))
 
     def messaging_stalls(self, rng: random.Random) -> str:
-        """The messaging layer alone does not run."""
+        """Stall one heartbeat daemon."""
         machine = self._machine(rng)
         return self._stall(machine, machine.messaging, rng.randint(200, 6_000))
 
     def executor_stalls(self, rng: random.Random) -> str:
-        """The executor alone does not run; agents do."""
+        """Stall one executor. Its agents keep running."""
         machine = self._machine(rng)
         return self._stall(machine, machine.executor, rng.randint(200, 9_000))
 
@@ -196,26 +196,26 @@ class Injector:
         return f"{machine.name} {duration_ms} ms"
 
     def clock_jump(self, rng: random.Random) -> str:
-        """The wall clock is set."""
+        """Set a node's wall clock wrong by up to ten minutes."""
         machine = self._machine(rng)
         machine.set_clock(rng.randint(-600_000, 600_000))
         return f"{machine.name} {machine.clock_error_ms} ms"
 
     def graceful_stop(self, rng: random.Random) -> str:
-        """`heartbeat stop`, and a start later."""
+        """Stop a node's cluster services cleanly and start them again later."""
         machine = self._machine(rng)
         machine.stop_messaging()
         self._world.after(rng.randint(5_000, 30_000), machine.start_messaging)
         return machine.name
 
     def maintenance(self, rng: random.Random) -> str:
-        """The software is stopped under services that are not managed."""
+        """Restart the cluster services in maintenance mode while the resources keep running."""
         return update_software(self._cluster, rng)
 
     # -- network ---------------------------------------------------------------------------------------------------
 
     def cut(self, rng: random.Random) -> str:
-        """No way between two nodes, in one of three cases for streams only."""
+        """Block the traffic between two nodes. A third of these faults block only TCP."""
         first, second = self._pair(rng)
         if rng.random() < 1 / 3:
             self._cluster.network.block_streams(first, second)
@@ -225,13 +225,13 @@ class Injector:
         return f"{first} {second} {self._heal_later(rng)} ms"
 
     def one_way_cut(self, rng: random.Random) -> str:
-        """One node does not hear another."""
+        """Block the traffic between two nodes in one direction."""
         first, second = self._pair(rng)
         self._cluster.network.cut(first, second)
         return f"{first} -> {second} {self._heal_later(rng)} ms"
 
     def isolate(self, rng: random.Random) -> str:
-        """One node reaches nobody."""
+        """Disconnect one node from all other members and the tiebreaker."""
         name = self._machine(rng).name
         self._split({name})
         for third in (ARBITER, ROUTER):
@@ -239,7 +239,7 @@ class Injector:
         return f"{name} {self._heal_later(rng)} ms"
 
     def third_party_cut(self, rng: random.Random) -> str:
-        """A node does not reach what decides between two, or is not reached by it."""
+        """Block the traffic between a node and the tiebreaker, in one or both directions."""
         name, third = self._machine(rng).name, self._cluster.third_party
         ways = [(name, third), (third, name)]
         for way in ways if rng.random() < 0.5 else [rng.choice(ways)]:
@@ -247,7 +247,10 @@ class Injector:
         return f"{name} {self._heal_later(rng)} ms"
 
     def third_party_restarts(self, rng: random.Random) -> str:
-        """It is away for a moment; with fencing, also for longer: then both nodes may go on."""
+        """Take the tiebreaker down for a while.
+
+        Long outages occur only with fencing, because both nodes may then continue.
+        """
         duration = rng.randint(100, 20_000 if self._cluster.scenario.fencing else 700)
         self._cluster.arbiter.stop()
         self._cluster.router.answers = False
@@ -264,7 +267,7 @@ class Injector:
         self._cluster.network.cut(other, one)
 
     def partition(self, rng: random.Random) -> str:
-        """Two halves."""
+        """Split the cluster into two halves."""
         nodes = list(self._cluster.scenario.nodes)
         rng.shuffle(nodes)
         half = sorted(nodes[: max(1, len(nodes) // 2)])
@@ -279,7 +282,7 @@ class Injector:
                     self._cluster.network.cut(first, second)
 
     def weather(self, rng: random.Random) -> str:
-        """Packets are lost, late and doubled."""
+        """Make the network drop, delay and duplicate packets."""
         bad = Weather(
             delay_ms=(0, rng.choice((5, 50, 150))),
             loss=rng.choice((0.02, 0.1, 0.3)),
@@ -291,7 +294,7 @@ class Injector:
     # -- resources and devices -------------------------------------------------------------------------------------
 
     def resource_crash(self, rng: random.Random) -> str:
-        """A resource dies where it runs."""
+        """Crash a running resource."""
         name = rng.choice(self._cluster.scenario.services)
         for machine in self._cluster.all_machines.values():
             if machine.powered and machine.resources.crash(name):
@@ -299,32 +302,32 @@ class Injector:
         return f"{name} (runs nowhere)"
 
     def start_fails(self, rng: random.Random) -> str:
-        """The next starts of a resource fail."""
+        """Make a resource's next one or two starts fail."""
         return self._agent_fault(rng, "start", "fail", rng.randint(1, 2))
 
     def stop_fails(self, rng: random.Random) -> str:
-        """The next stop of a resource fails."""
+        """Make a resource's next stop fail."""
         return self._agent_fault(rng, "stop", "fail", 1)
 
     def stop_hangs(self, rng: random.Random) -> str:
-        """The next stop of a resource never ends."""
+        """Make a resource's next stop hang."""
         return self._agent_fault(rng, "stop", "hang", 1)
 
     def monitor_hangs(self, rng: random.Random) -> str:
-        """The next monitor of a resource never ends."""
+        """Make a resource's next monitor hang."""
         return self._agent_fault(rng, "monitor", "hang", 1)
 
     def slow_agents(self, rng: random.Random) -> str:
-        """The next operations of a resource take long."""
+        """Slow down a resource's next two starts or stops."""
         return self._agent_fault(rng, rng.choice(("start", "stop")), "slow", 2)
 
     def wrong_exit(self, rng: random.Random) -> str:
-        """The next starts or monitors of a resource end with one of the other exit codes of OCF."""
+        """Make a resource's next starts or monitors return a random OCF error code."""
         action = rng.choice(("start", "monitor"))
         return self._agent_fault(rng, action, "fail", rng.randint(1, 2), rng.choice(FAILURE_CODES))
 
     def monitor_lies(self, rng: random.Random) -> str:
-        """The next monitors of a resource say that it does not run."""
+        """Make a resource's next monitors wrongly report that it is not running."""
         return self._agent_fault(rng, "monitor", "lie", rng.randint(1, 2))
 
     def _agent_fault(self, rng: random.Random, action: str, kind: str, times: int, code: int = OcfExit.GENERIC) -> str:
@@ -334,10 +337,10 @@ class Injector:
         machine.resources.faults[(name, action)] = AgentFault(kind, times, code)
         return f"{name} {action} on {machine.name} x{times} ({code})"
 
-    # -- as it is met in use ---------------------------------------------------------------------------------------
+    # Misbehaving agents, devices and administrators
 
     def odd_exit(self, rng: random.Random) -> str:
-        """The monitors of a resource end with a code that no specification knows, until it is started again."""
+        """Make a resource's monitors return a non-standard exit code until it is restarted."""
         name = rng.choice(PRIMITIVES)
         for machine in self._cluster.machines.values():
             if name in machine.resources.active:
@@ -346,7 +349,7 @@ class Injector:
         return f"{name} (runs nowhere)"
 
     def outlives_its_stop(self, rng: random.Random) -> str:
-        """Something that the agent did not start holds a resource for a while: a bind mount, a container."""
+        """Keep a resource busy for a while so that it cannot stop, as a bind mount or container would."""
         name, duration = rng.choice(PRIMITIVES), rng.randint(2_000, 20_000)
         machine = next((one for one in self._cluster.machines.values() if name in one.resources.active), None)
         if machine is None:
@@ -356,98 +359,98 @@ class Injector:
         return f"{name} on {machine.name} {duration} ms"
 
     def parameters_changed(self, rng: random.Random) -> str:
-        """An administrator gives a running resource another place."""
+        """Change a parameter of a running resource."""
         place = str(rng.randint(2, 9))
         self._cluster.clients.put_at(place)
         return f"{MOVABLE} {place}"
 
     def deleted_while_running(self, rng: random.Random) -> str:
-        """An administrator deletes a running resource, and creates it again later, at another place."""
+        """Delete a running resource, and recreate it later with a different parameter."""
         self._cluster.clients.delete_movable()
         place, duration = str(rng.randint(2, 9)), rng.randint(500, 15_000)
         self._world.after(duration, lambda: self._cluster.clients.put_at(place))
         return f"{MOVABLE}, again after {duration} ms"
 
     def fencing_fails(self, rng: random.Random) -> str:
-        """The switch fails some times, or does not even say so."""
+        """Make the next fencing attempts fail or hang."""
         power = self._cluster.power
         power.failures_left, power.hangs = rng.randint(1, 3), rng.random() < 0.5
         return f"x{power.failures_left}{', without an answer' if power.hangs else ''}"
 
     def slow_fencing(self, rng: random.Random) -> str:
-        """The switch takes seconds."""
+        """Make the fence device take several seconds to act."""
         self._cluster.power.delay_ms = (1_000, rng.randint(2_000, 8_000))
         return str(self._cluster.power.delay_ms)
 
     def late_fencing(self, rng: random.Random) -> str:
-        """The switch says only after seconds what it did; the node may be back by then."""
+        """Delay the fence device's reply by several seconds, so that its target may have rebooted by then."""
         self._cluster.power.report_ms = (500, rng.randint(2_000, 12_000))
         return str(self._cluster.power.report_ms)
 
     def slow_device(self, rng: random.Random) -> str:
-        """Nodes boot faster than the device acts or answers."""
+        """Make nodes boot faster than the fence device acts or replies."""
         return slow_device(self._cluster, rng)
 
-    # -- routines --------------------------------------------------------------------------------------------------
+    # Routine operations
 
     def clocks_differ(self, rng: random.Random) -> str:
-        """Nobody keeps the clocks together: each is wrong by minutes of its own."""
+        """Skew every node's clock by a different amount."""
         machines = self._cluster.machines.values()
         for machine in machines:
             machine.set_clock(rng.randint(-600_000, 600_000))
         return " ".join(f"{machine.name} {machine.clock_error_ms} ms" for machine in machines)
 
     def start_by_hand(self, rng: random.Random) -> str:
-        """A service is started by hand on a node whose software is stopped."""
+        """Start a service manually on a node whose cluster services are stopped."""
         return start_by_hand(self._cluster, rng)
 
     def journey(self, rng: random.Random) -> str:
-        """A guest is moved live, and something may happen meanwhile."""
+        """Live-migrate a guest, possibly with faults during the migration."""
         return journey(self._cluster, rng)
 
     def private_notes(self, rng: random.Random) -> str:
-        """Agents on all nodes note a position that moves on in a private attribute."""
+        """Make agents on all nodes update a private attribute repeatedly."""
         return private_notes(self._cluster, rng)
 
     # -- coincidences --------------------------------------------------------------------------------------------------
 
     def restart_in_a_new_view(self, rng: random.Random) -> str:
-        """A member of a view that is just installed is reset, and another one can't write."""
+        """Reset one member of a newly installed view while another member's disk hangs."""
         return coincidences.restart_in_a_new_view(self._cluster, rng)
 
     def orders_behind_a_view(self, rng: random.Random) -> str:
-        """The DC orders something when its executor knows of a later view already."""
+        """Make the DC request an action after its executor has learned of a newer view."""
         return coincidences.orders_behind_a_view(self._cluster, rng)
 
     def orders_into_the_void(self, rng: random.Random) -> str:
-        """An executor is killed with orders that it has not read."""
+        """Kill an executor that has unread action requests."""
         return coincidences.orders_into_the_void(self._cluster, rng)
 
     def new_dc_amid_a_fencing(self, rng: random.Random) -> str:
-        """The DC may change while a device is at work for it."""
+        """Provoke a DC election while a fencing operation is in progress."""
         return coincidences.new_dc_amid_a_fencing(self._cluster, rng)
 
     def forced_in_a_minority(self, rng: random.Random) -> str:
-        """An administrator forces a change on nodes that are cut off."""
+        """Force a configuration change in a minority partition."""
         return coincidences.forced_in_a_minority(self._cluster, rng)
 
-    # -- administrators and the controller's surroundings ----------------------------------------------------------
+    # Administration, disks and the scheduler
 
     def standby(self, rng: random.Random) -> str:
-        """A node goes to standby and comes back."""
+        """Put a node in standby and bring it back online later."""
         machine = self._machine(rng)
         self._cluster.clients.set_standby(machine.name, on=True)
         self._world.after(rng.randint(4_000, 20_000), lambda: self._cluster.clients.set_standby(machine.name, on=False))
         return machine.name
 
     def move_preference(self, rng: random.Random) -> str:
-        """An administrator prefers another node for a resource."""
+        """Make a resource prefer a random node."""
         name, node = rng.choice(PRIMITIVES[3:]), self._machine(rng).name
         self._cluster.clients.prefer(name, node)
         return f"{name} {node}"
 
     def disk_full(self, rng: random.Random) -> str:
-        """The controller can't write for a while."""
+        """Make a controller's disk writes fail for a while."""
         machine, duration = self._machine(rng), rng.randint(500, 8_000)
         machine.disk.full = True
 
@@ -458,7 +461,7 @@ class Injector:
         return f"{machine.name} {duration} ms"
 
     def slow_disk(self, rng: random.Random) -> str:
-        """Every fsync of a node takes long for a while."""
+        """Slow down every fsync on a node for a while."""
         machine, duration = self._machine(rng), rng.randint(2_000, 20_000)
         machine.disk.slow = True
 
@@ -469,7 +472,7 @@ class Injector:
         return f"{machine.name} {duration} ms"
 
     def worker_dies(self, rng: random.Random) -> str:
-        """The policy engine's worker dies in the midst of its next answers."""
+        """Make a node's scheduler process crash during its next one or two runs."""
         machine = self._machine(rng)
         machine.worker_deaths = rng.randint(1, 2)
         return machine.name

@@ -1,6 +1,6 @@
-"""A core that forgets where a guest was sent.
+"""A deliberate scheduler defect that ignores the target of a live migration.
 
-Only seeds with guests can catch it (`scenario.FIRST_WITH_ROUTINES`).
+Only seeds with migrating guests can detect it (`scenario.FIRST_WITH_ROUTINES`).
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from pengine.status import migration_history, section
 
 
 def a_guest_is_only_where_it_was_seen() -> AbstractContextManager[None]:
-    """Neither a departure nor an announcement says anything of the target."""
+    """Make the scheduler ignore that a migrating guest may already be on its target."""
 
     def add_target(_cluster: Cluster, _resource: Resource, _target: Node, *, failed: bool) -> None:
         del failed

@@ -1,4 +1,4 @@
-"""Clients that write and read at the same time, on any node, and note down all that they ask and are told."""
+"""Concurrent CIB clients that record their requests and replies for the linearizability check."""
 
 from __future__ import annotations
 
@@ -22,10 +22,9 @@ if TYPE_CHECKING:
     from lab.simulator.scenario import Storm
 
 LINEARIZABLE, READS = 20, 21
-"""The promises."""
 BEGIN_MS = 4_000
 PATIENCE_MS = 4_000
-"""Then a client goes on without its answer, which may still come."""
+"""The time after which a client continues without a reply. The reply may still arrive."""
 
 _SET = "/cib/configuration/crm_config/cluster_property_set[@id='list']"
 _QUERY = Request(op="query", xpath=_SET)
@@ -33,12 +32,12 @@ _JOINED = {state.value for state in (State.NOT_DC, *RECORDED)}
 
 
 def with_the_list(content: bytes) -> bytes:
-    """A first cib.xml in which clients find what they append to."""
+    """Return the initial cib.xml with the list to which the clients append."""
     return content.replace(b"</crm_config>", _in_the_set("e0") + b"</crm_config>")
 
 
 class Histories:
-    """Each client stays with a node, as a script does; now and then another one begins elsewhere."""
+    """A set of clients that append to and read a list in the CIB. Each client changes its node only occasionally."""
 
     def __init__(self, cluster: SimulatedCluster, storm: Storm) -> None:
         self._cluster, self._world, self._storm = cluster, cluster.world, storm
@@ -50,16 +49,16 @@ class Histories:
         self._seen: list[Entries] = [("e0",)] * storm.clients
         self._turns = [0] * storm.clients
         self.kept_aside: Counter[str] = Counter()
-        """How often each node has said that it set its document aside."""
+        """The number of times that each node has saved its CIB as a conflicting copy."""
 
     def start(self) -> None:
-        """They begin when the cluster has formed."""
+        """Start the clients after the cluster has had time to form."""
         for client in range(self._storm.clients):
             self._world.after(BEGIN_MS, partial(self._go_on, client, 0))
             self._world.after(BEGIN_MS, partial(self._keep_reading, client))
 
     def judge(self) -> None:
-        """The cluster is at rest. Raises `InvariantBroken`."""
+        """Check the recorded history against the final CIB. Raises `InvariantBroken`."""
         watch, reached = self._cluster.invariants.cib, self._world.reached
         dc = self._cluster.dc()
         assert dc is not None
@@ -83,7 +82,7 @@ class Histories:
         reached["reads of what did not last"] += sum(read.found != end[: len(read.found)] for read in self._reads)
 
     def _go_on(self, client: int, turn: int) -> None:
-        """After an answer, or the end of its patience: whichever comes first."""
+        """Schedule a client's next write after a reply or a timeout, whichever comes first."""
         if turn == self._turns[client] and self._world.now < self._cluster.scenario.faults_end_ms:
             self._turns[client] += 1
             self._world.after(int(self._storm.pause_ms * self._rng.random() ** 2), partial(self._write, client))
@@ -99,13 +98,13 @@ class Histories:
         now, kind = next(self._clock), rng.choice(("append", "append", "compare", "repeat"))
         write = Write(client, machine.name, f"e{now}", now)
         if kind == "repeat" and self._writes:
-            # As after "whether the change is in force is not known". Where it is there, this changes nothing.
+            # Retry a write, as a client does if its outcome is unknown. The retry has no effect if the entry exists.
             write.entry, condition = rng.choice(self._writes[-3:]).entry, ""
         elif kind == "compare":
             write.after = self._seen[client][-1]
             condition = f"/nvpair[last()][@id='{write.after}']"
         else:
-            # A second time it would be refused: so a write that is carried out twice shows.
+            # The condition fails on a second execution, which reveals a write that is applied twice.
             condition = f"[not(nvpair[@id='{write.entry}'])]"
         requests = (
             Request(op="query", xpath=_SET + condition, no_children=True),
@@ -121,7 +120,7 @@ class Histories:
         write.answered = next(self._clock)
         if isinstance(reply, CibApplied):
             nodes = len(self._cluster.scenario.nodes)
-            # What changes nothing is answered in a minority, too, which promises nothing.
+            # A minority also accepts a write that changes nothing, but that reply gives no guarantee.
             if reply.kept_on or 2 * reply.members > nodes:
                 write.outcome, write.found = "acknowledged", _entries(b"".join(reply.results[-1:]))
                 write.alone = 2 * reply.members == nodes
@@ -138,7 +137,7 @@ class Histories:
         self._world.after(self._rng.randint(1, self._storm.pause_ms // 4), partial(self._keep_reading, client))
 
     def _read(self, client: int, controller: ControllerProcess) -> None:
-        """As the daemon answers `QueryCib`: from its replica, between two events."""
+        """Read the list from the local replica between two events, as the daemon does for `QueryCib`."""
         node, state = controller.machine.name, controller.state
         joined = state is not None and state.fsa_state in _JOINED and state.config_writes
         found = self._seen[client] = _list_of(controller)

@@ -1,4 +1,4 @@
-"""Counts a fault only when something in the cluster is seen to suffer it."""
+"""Counts the injected faults that had an observable effect on the cluster."""
 
 from __future__ import annotations
 
@@ -16,24 +16,24 @@ if TYPE_CHECKING:
 
 
 class Hits:
-    """Counts the faults that something suffered, by what each has changed in the cluster; each once at most.
+    """Counts each fault once if it takes effect.
 
-    Some hit at once: a process that ran is dead or stands still, a service that ran is gone, a controller's clock is
-    another. The others lie in wait: for a datagram, an operation, a write, a decision or a fencing.
+    Some faults take effect immediately, by killing or stalling a process, crashing a resource or changing a clock. The
+    others are latent until they affect a datagram, an operation, a disk write, a scheduler run or a fencing.
     """
 
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
         self._reached = cluster.world.reached
         self._waiting: dict[object, tuple[Fault, Callable[[], bool]]] = {}
-        """By where it lies, with what tells that it has hit. A later one in the same place takes over."""
+        """The latent faults by location, each with a test for its effect. A later fault replaces an earlier one."""
 
     def inject(self, fault: Fault) -> None:
-        """Inject a fault, and count it if it hits."""
+        """Inject a fault, and count it if it takes effect."""
         self._observe(fault, lambda: self._cluster.injector.inject(fault))
 
     def apply(self, kind: str, action: Callable[[], None]) -> None:
-        """Carry out one step of a fault sequence, and count it if it hits."""
+        """Run one step of a fault sequence, and count it if it takes effect."""
         world = self._cluster.world
         self._observe(Fault(world.now, kind, world.steps), action)
 
@@ -53,7 +53,7 @@ class Hits:
                 self._waiting[place] = (fault, self._sign(place, trap))
 
     def look(self) -> None:
-        """Count those that have hit meanwhile, and forget those that are over."""
+        """Count the latent faults that have taken effect, and drop those that have expired."""
         traps = self._traps() if self._waiting else {}
         for fault in dict.fromkeys(fault for fault, has_hit in self._waiting.values() if has_hit()):
             self._count(fault)
@@ -61,7 +61,7 @@ class Hits:
         self._waiting = {place: each for place, each in self._waiting.items() if place in traps}
 
     def forget(self) -> None:
-        """Everything heals."""
+        """Drop all latent faults."""
         self._waiting.clear()
 
     def _count(self, fault: Fault) -> None:
@@ -69,7 +69,7 @@ class Hits:
         self._reached[f"hit {fault.kind}"] += 1
 
     def _running(self) -> dict[SimulatedProcess, str]:
-        """The processes that run, with what each is at."""
+        """Return each running process with a label for its state."""
         found: dict[SimulatedProcess, str] = {}
         for machine in self._cluster.all_machines.values():
             state = machine.controller_state()
@@ -87,7 +87,7 @@ class Hits:
         return {(each.name, name) for each in self._cluster.all_machines.values() for name in each.resources.active}
 
     def _traps(self) -> dict[tuple[str, ...], object]:
-        """What lies in wait now, by its place."""
+        """Return the current latent fault conditions by location."""
         cluster, network, power = self._cluster, self._cluster.network, self._cluster.power
         places = (*cluster.all_machines, cluster.third_party)
         found: dict[tuple[str, ...], object] = {
@@ -138,7 +138,7 @@ class Hits:
             case ("worker", name):
                 return _changes(lambda: cluster.all_machines[name].worker_deaths)
             case _:
-                return lambda: True  # a controller was told another time
+                return lambda: True  # A clock change takes effect immediately.
 
 
 def _changes(value: Callable[[], object]) -> Callable[[], bool]:

@@ -1,6 +1,6 @@
-"""Live migration as a hypervisor does it: when `migrate_to` is over, the guest runs on a node that has done nothing.
+"""Simulates a hypervisor's live migration, in which `migrate_to` alone moves the guest to its target.
 
-It goes over a network of its own, and needs no cluster software on the target. `migrate_from` only looks.
+The transfer uses a separate network and needs no cluster software on the target. `migrate_from` only checks the result.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ if TYPE_CHECKING:
     from lrmd.messages import Operation
 
 STAYS, ARRIVES, ON_BOTH = "stays", "arrives", "on both"
-"""What becomes of a guest whose `migrate_to` fails; on both: the target keeps a half of it, which holds the disk."""
+"""The outcomes of a failed `migrate_to`. With `ON_BOTH`, a partial copy on the target keeps the guest's disk open."""
 
 
 class Transfer:
-    """A guest on its way, from the begin of `migrate_to`."""
+    """A live migration in progress."""
 
     def __init__(self, source: SimulatedMachine, operation: Operation) -> None:
         self._guest = operation.resource
@@ -26,11 +26,11 @@ class Transfer:
         self._target = source.cluster.all_machines[operation.meta["CRM_meta_migrate_target"]]
         self._boot = self._target.boots
         self._watch = source.cluster.invariants.resources
-        if not source.cut_off:  # a fabric has taken its disks: it has no guest any more, and can send none
+        if not source.cut_off:  # A source that is cut off from its disks has no guest to send.
             self._watch.departs(source.name, self._guest)
 
     def end(self, failure: str = "") -> int:
-        """The agent ends, as it should or with one of the failures; returns its exit code."""
+        """Finish the migration, optionally with a failure mode, and return the exit code of `migrate_to`."""
         guest, source, target = self._guest, self._source, self._target
         if failure == STAYS or not self._is_possible():
             return OcfExit.GENERIC

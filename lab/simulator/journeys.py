@@ -1,4 +1,4 @@
-"""Administrators move guests to and fro, and things happen while one is on its way."""
+"""Live-migrates simulated guests and injects faults during the migrations."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ MISHAP_WITHIN_MS = (50, 1_000, 3_300)
 
 
 def journey(cluster: SimulatedCluster, rng: random.Random) -> str:
-    """Move a guest to another node. Four in ten are left alone: they are the earlier journeys of those that follow."""
+    """Migrate a guest to another node. Four in ten migrations have no fault, to build up operation history."""
     guest = rng.choice(GUESTS)
     machines = list(cluster.machines.values())
     source = next((each for each in machines if guest in each.resources.active), None)
     if source is None:
         return f"{guest} (runs nowhere)"
-    # Mostly between the same two, where its earlier journeys are on record.
+    # Prefer the same pair of nodes, whose history contains the guest's earlier migrations.
     others = [each for each in machines if each is not source]
     target = others[0] if rng.random() < 0.6 else rng.choice(others)
     trip = Journey(cluster, guest, source, target, rng)
@@ -44,7 +44,7 @@ def journey(cluster: SimulatedCluster, rng: random.Random) -> str:
 
 
 class Journey:
-    """One live migration, and the mishaps that may disturb it."""
+    """One live migration and the faults that may disturb it."""
 
     def __init__(
         self,
@@ -66,7 +66,7 @@ class Journey:
         return [role for role, host in (("source", self._source), ("target", self._target)) if not host.is_member]
 
     def mishaps(self) -> list[tuple[str, Callable[[], None]]]:
-        """What may happen, by name; what people do is there more than once."""
+        """Return the possible disturbances with their names. The more likely ones are listed several times."""
         clients, guest = self._cluster.clients, self._guest
         found: list[tuple[str, Callable[[], None]]] = [
             ("a change", lambda: clients.write_mark(self._rng.getrandbits(32))),
@@ -88,7 +88,7 @@ class Journey:
         return found
 
     def rough_mishaps(self) -> list[tuple[str, Callable[[], None]]]:
-        """More of what loses a record or the quorum, while the source may go on sending."""
+        """Return additional disturbances that lose history or quorum while the source may still be sending."""
         clients, source, target = self._cluster.clients, self._source, self._target
         found: list[tuple[str, Callable[[], None]]] = [
             ("source is cut off", partial(self._isolate, source)),
@@ -108,7 +108,7 @@ class Journey:
         return found
 
     def when_it_begins(self, mishaps: list[Callable[[], None]], until: int) -> None:
-        """Let them happen from the first operation of the migration on: at once, amid it, or in what follows."""
+        """Wait for the migration's first operation, then inject the disturbances after random delays."""
         running = (*self._source.resources.executions.values(), *self._target.resources.executions.values())
         if any(each.operation.resource == self._guest and not each.operation.interval_ms for each in running):
             for mishap in mishaps:

@@ -1,4 +1,4 @@
-"""A cluster of any size, with the usual times and processors that take time: it begins, and loses a node."""
+"""Measures startup and node loss in a large simulated cluster with realistic timeouts and CPU costs."""
 
 from __future__ import annotations
 
@@ -17,17 +17,17 @@ _EMPTY = b"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_up
 
 
 class Course(NamedTuple):
-    """In virtual time."""
+    """The measurements of one large-cluster run, in virtual time."""
 
     to_idle_ms: int
-    """From when the first machine gets power."""
+    """The time from the first power-on until the cluster is idle."""
     to_decision_ms: int
-    """From a power cut."""
+    """The time from a power cut until the cluster is idle again."""
     elections: int
 
 
 def begin_and_lose_one(count: int) -> Course:
-    """Raises TimeoutError, InvariantBroken."""
+    """Start `count` nodes, then power one off. Raises TimeoutError or `InvariantBroken`."""
     nodes, world = names(count), World(1)
     scenario = Scenario(
         1, nodes, fencing=False, faults=(), event_us=EVENT_US,

@@ -1,4 +1,4 @@
-"""The simulated process that speaks for a messaging layer which died: `heartbeat.last_words`."""
+"""Simulates the helper process that announces the crash of a node's heartbeat daemon."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class StopAllExecutor(ExecutorProcess):
-    """`lrmd --stop-all`."""
+    """A simulated `lrmd --stop-all` process."""
 
     def __init__(self, machine: SimulatedMachine) -> None:
         super().__init__(machine)
@@ -33,7 +33,7 @@ class StopAllExecutor(ExecutorProcess):
 
 
 class LastWords:
-    """Speaks until the executor of the dead life has ended; a pause of the machine silences it too."""
+    """Sends crash announcements until the dead incarnation's executor exits. It pauses when its machine does."""
 
     def __init__(self, machine: SimulatedMachine, life: Member, send: Callable[[LastWord], None]) -> None:
         self._machine = machine
@@ -60,7 +60,7 @@ class LastWords:
     def _look(self) -> None:
         machine, last = self._machine, self._executor
         if machine.executor not in (None, last):
-            return  # a later life has begun, and nobody would listen
+            return  # A new incarnation has started, so peers would ignore the announcement.
         step = self._stop.next_step(
             executor_runs=machine.executor is not None,
             any_active=bool(machine.disk.run.active_order),

@@ -1,4 +1,4 @@
-"""What the simulated shells of both engines have in common: children, disk, watchdog and streams."""
+"""The simulated I/O that both cluster stacks share: child processes, disk, watchdog and TCP streams."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ Core = TypeVar("Core", bound=MessagingLayer[Any])
 
 
 class LayerProcess(SimulatedSupervisor, Generic[Core]):
-    """Base of the shells over a real core of the messaging layer."""
+    """The base class of simulated heartbeat processes that run a real messaging core."""
 
     def __init__(self, machine: SimulatedMachine, core: Core) -> None:
         super().__init__(machine)
@@ -50,12 +50,12 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
         self._dialling: dict[str, Member] = {}
         self._fsync_until = 0
         self._life: Member | None = None
-        """The newest life that was heard of."""
+        """The most recent incarnation of this process."""
         self._left = False
-        """It ends in good order: nobody speaks for it."""
+        """Whether the process is exiting cleanly, and so needs no crash announcement."""
 
     def boot(self) -> None:
-        """First event. Where an earlier process has promised a reset, it is waited for."""
+        """Start the core, unless a previous process has committed the node to a watchdog reset."""
         if not self.machine.watchdog.promised:
             self.later(self.world.delay(*self.machine.cluster.tempo.boot), self._begin)
 
@@ -127,7 +127,10 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
     # -- streams ---------------------------------------------------------------------------------------------------
 
     def _dial(self, peer: Member) -> None:
-        """As the daemon: the node with the smaller name connects to a life that it has no stream to."""
+        """Connect to a peer's incarnation if no stream exists.
+
+        As in the daemon, the node with the lower name connects.
+        """
         if self.machine.name > peer.name or self._dialling.get(peer.name) == peer or self.core.me is None:
             return
         if any(member == peer and stream.open for (member, _), stream in self._streams.items()):
@@ -151,7 +154,7 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
         other.later(0, lambda: other.linked(mine, stream))
 
     def linked(self, peer: Member, stream: Stream) -> None:
-        """A stream to this life of a peer stands."""
+        """Register a new stream to a peer's incarnation."""
         if not stream.open:
             return
         self._streams[(peer, stream.number)] = stream
@@ -177,7 +180,7 @@ class LayerProcess(SimulatedSupervisor, Generic[Core]):
         cluster.network.transmit(stream, self.machine.name, deliver)
 
     def segment(self, peer: Member, stream: Stream, sent: SendSegment) -> None:
-        """A segment came on a stream."""
+        """Deliver a segment that arrived on a stream."""
         if (peer, stream.number) in self._streams:
             self.dispatch(SegmentReceived(peer, stream.number, sent.segment))
 

@@ -1,7 +1,7 @@
-"""Links between a controller and a remote machine: TCP with TLS, as far as the cores can tell.
+"""Simulates the TLS connections between controllers and remote nodes.
 
-A cut is a black hole: nobody is told of it, and what was sent arrives when there is a way again, even after its sender
-has closed the link. So is a machine without power, until it has booted and knows the link no more.
+A network cut drops packets silently. Pending data arrives when the path is restored, even if the sender has closed the
+connection. A powered-off machine is equally silent, and resets the connection after it boots.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 SYN_AGAIN_MS = 1000
 ORPHAN_MS = 30_000
-"""How long a kernel goes on sending for a link that was closed."""
+"""How long the kernel keeps retransmitting on a closed connection."""
 
 
 class _End:
@@ -29,25 +29,25 @@ class _End:
         self.process = process
         self.boot = process.machine.boots
         self.unsent: deque[object] = deque()
-        """None stands for the end."""
+        """The queued messages. None marks the end of the stream."""
         self.sending = False
         self.closed_at: int | None = None
 
     @property
     def is_known(self) -> bool:
-        """Whether the kernel that had it still runs."""
+        """Whether the machine is still up in the boot that created this endpoint."""
         return self.process.machine.powered and self.process.machine.boots == self.boot
 
 
 class SimulatedLink:
-    """Made by a controller; ordered in each direction, and lost as a whole."""
+    """A connection from a controller to a remote node. It delivers in order and fails as a whole."""
 
     def __init__(self, controller: SimulatedProcess, link: Link) -> None:
         self._cluster = controller.machine.cluster
         self._world = controller.world
         self._link = link
         self._number = 0
-        """What the machine calls it."""
+        """The remote node's identifier for this connection."""
         self.member = _End(controller)
         self._machine: _End | None = None
         self._stands = False
@@ -81,14 +81,14 @@ class SimulatedLink:
             self._go_on(self.member)
 
     def send(self, sender: SimulatedProcess, message: object) -> None:
-        """Say something to the other end."""
+        """Queue a message for the other end."""
         end = self._end_of(sender)
         if end.closed_at is None:
             end.unsent.append(message)
             self._go_on(end)
 
     def close(self, closer: SimulatedProcess) -> None:
-        """One end closes it, or has died."""
+        """Close one end, either explicitly or because its process has died."""
         end = self._end_of(closer)
         if end.closed_at is not None:
             return

@@ -49,15 +49,15 @@ COUNTED_NOTES: dict[str, str] = {
     "guest.down": "guests that were recovered",
     "cib.refused": "refused writes of a DC",
 }
-"""Events of notes -> what a run counts as reached."""
+"""The coverage counter that each log event increments."""
 NOTICE_MS = (1_000, 10_000)
-"""How long a node that is cut off from its disks runs on."""
+"""How long a node keeps running after it is cut off from its disks."""
 INIT_RESTART_MS = (500, 4000)
-"""How long init takes to start a messaging layer again that died."""
+"""How long init takes to restart a crashed heartbeat daemon."""
 
 
 class SimulatedMachine:
-    """A node; off until `power_on`."""
+    """A simulated node. It is off until `power_on` is called."""
 
     is_member = True
 
@@ -71,7 +71,7 @@ class SimulatedMachine:
         self.paused = False
         self.busy_until_us = 0
         self.cut_off = False
-        """From the shared disks, by a fabric; it runs on."""
+        """Whether fabric fencing has cut the running node off from the shared disks."""
         self.boots = 0
         self.booted_at = 0
         self.wanted = False
@@ -81,28 +81,28 @@ class SimulatedMachine:
         self.controller: ControllerProcess | None = None
         self.executor: ExecutorProcess | None = None
         self.executor_was_killed = False
-        """Whether the last one ended by a fault, and not by its own decision."""
+        """Whether the previous executor was killed rather than exiting by itself."""
         self.watchdog = SimulatedWatchdog(self)
         self.lives: dict[int, int] = {}
-        """The lives of the messaging layer, each with the boot that it belongs to."""
+        """For each generation of the heartbeat daemon, the boot count at which it ran."""
         self.ended_empty: set[int] = set()
-        """Those that ended in good order, and left nothing running."""
+        """The generations that shut down cleanly and left no resource running."""
         self.clock_error_ms = 0
         self.worker_deaths = 0
-        """How many of the policy engine's next answers are lost with its worker."""
+        """The number of upcoming scheduler runs in which the scheduler process crashes."""
         self._pids = 0
         self._paused_at = 0
         self._connections: list[SimulatedSocket] = []
 
     def next_pid(self) -> int:
-        """A process number that this machine has not used since it was made."""
+        """Return a process id that this machine has never used."""
         self._pids += 1
         return self._pids
 
     # -- power -----------------------------------------------------------------------------------------------------
 
     def power_on(self) -> None:
-        """Boot; init starts the messaging layer."""
+        """Boot the machine and start its cluster services."""
         assert not self.powered
         self.powered = True
         self.cut_off = False
@@ -112,7 +112,7 @@ class SimulatedMachine:
         self.start_messaging()
 
     def power_off(self, reason: str) -> None:
-        """Everything ends in this instant; only what was synced is left."""
+        """End all processes and resources immediately. Only synced data survives."""
         if not self.powered:
             return
         self.powered = False
@@ -130,7 +130,7 @@ class SimulatedMachine:
         self.disk.power_cut()
 
     def lose_disks(self) -> None:
-        """A fabric cuts it off; its watchdog notices that soon, and resets it."""
+        """Cut the node off from the shared disks. It resets itself after a delay."""
         if not self.powered or self.cut_off:
             return
         self.cut_off = True
@@ -146,32 +146,32 @@ class SimulatedMachine:
         self.world.after(self.world.delay(*NOTICE_MS), notice)
 
     def get_disks_back(self) -> None:
-        """The fabric lets it in again."""
+        """Restore the node's access to the shared disks."""
         if self.powered and self.cut_off:
             self.cut_off = False
             self.resources.get_disks_back()
 
     def start_messaging(self) -> None:
-        """`heartbeat start`."""
+        """Simulate `heartbeat start`."""
         self.wanted = True
         if self.powered and self.messaging is None:
             self.messaging = self.cluster.make_messaging(self)
             self.messaging.boot()
 
     def reboot(self, reason: str) -> None:
-        """The node resets itself (a watchdog, or a daemon that must not go on)."""
+        """Reset the node, as its watchdog or one of its daemons would."""
         self.world.reached["self resets"] += 1
         self.power_off(reason)
         self.cluster.boot_later(self, self.world.delay(4_000, 15_000))
 
     def stop_messaging(self) -> None:
-        """`heartbeat stop`."""
+        """Simulate `heartbeat stop`."""
         self.wanted = False
         if self.messaging is not None:
             self.messaging.post(StopNodeAsked("heartbeat stop"))
 
     def set_clock(self, error_ms: int) -> None:
-        """Set the wall clock, so many milliseconds wrong."""
+        """Set the wall clock's offset from the true time."""
         if error_ms == self.clock_error_ms:
             return
         self.clock_error_ms = error_ms
@@ -179,11 +179,11 @@ class SimulatedMachine:
             self.controller.clock_set()
 
     def wall_seconds(self, at: int) -> int:
-        """What the machine's clock shows at a time."""
+        """Convert a virtual time to this machine's wall clock time in seconds."""
         return (at + BOOT_OFFSET_MS + self.clock_error_ms) // 1000
 
     def note(self, process: SimulatedProcess, note: Note) -> None:
-        """A core says what it decided."""
+        """Trace and count a core's log record."""
         self.world.trace(str(process), render(note))
         self.cluster.noted(process, note)
         name = COUNTED_NOTES.get(note.event)
@@ -191,14 +191,14 @@ class SimulatedMachine:
             self.world.reached[name] += 1
 
     def processes(self) -> list[SimulatedProcess]:
-        """Those that run now."""
+        """Return the machine's live processes."""
         there = (self.corosync, self.messaging, self.controller, self.executor)
         return [process for process in there if process is not None]
 
     # -- processes -------------------------------------------------------------------------------------------------
 
     def process_died(self, process: SimulatedProcess, reason: str) -> None:
-        """End its connections; tell its parent."""
+        """Close a dead process's connections and notify its parent."""
         for connection in list(self._connections):
             if process in connection.ends:
                 connection.end(process)
@@ -226,7 +226,7 @@ class SimulatedMachine:
             self.start_messaging()
 
     def spawn(self, kind: str) -> SimulatedProcess | None:
-        """Start lrmd or crmd, unless one of an earlier life still holds the lock."""
+        """Start lrmd or crmd. Return None if a previous instance still holds the lock."""
         if kind == "crmd" and self.controller is None:
             self.controller = ControllerProcess(self)
             return self.controller
@@ -236,13 +236,13 @@ class SimulatedMachine:
         return None
 
     def executor_started(self, process: ExecutorProcess) -> None:
-        """lrmd listens: it reaches for the messaging layer, and the controller for it."""
+        """Connect a new executor to its supervisor and to the controller."""
         self._attach(process)
         if self.controller is not None:
             self._join_executor(self.controller)
 
     def controller_started(self, process: ControllerProcess) -> None:
-        """crmd runs: it reaches for the messaging layer and for lrmd."""
+        """Connect a new controller to heartbeat and to the executor."""
         self._attach(process)
         self._join_executor(process)
 
@@ -255,7 +255,7 @@ class SimulatedMachine:
         controller.attach_executor(connection)
 
     def _attach(self, child: ExecutorProcess | ControllerProcess) -> None:
-        """Connect to the messaging layer; tried again until it is there, or the child ends."""
+        """Connect a child to its supervisor, retrying until it succeeds or the child times out."""
         messaging = self.messaging
         if messaging is None or child.pid not in messaging.children:
             if self.world.now - child.born_at >= WELCOME_MS:
@@ -266,26 +266,26 @@ class SimulatedMachine:
         messaging.attached(child)
 
     def connect(self, first: SimulatedProcess, second: SimulatedProcess) -> SimulatedSocket:
-        """A socket between two processes of this machine."""
+        """Create a socket between two processes of this machine."""
         connection = SimulatedSocket(first, second)
         self._connections.append(connection)
         return connection
 
     def controller_state(self) -> ClusterState | None:
-        """What the controller tells its subscribers."""
+        """Return the cluster state that the controller last published, if any."""
         return self.controller.state if self.controller is not None else None
 
     # -- pause -----------------------------------------------------------------------------------------------------
 
     def pause(self) -> None:
-        """Nothing on this machine runs until `resume`."""
+        """Freeze the whole machine until `resume` is called."""
         if self.powered and not self.paused:
             self.paused = True
             self._paused_at = self.world.now
             self.world.trace(self.name, "paused")
 
     def resume(self) -> None:
-        """Everything goes on; shells notice how long it was."""
+        """Unfreeze the machine and notify its processes of the pause's duration."""
         if not self.powered or not self.paused:
             return
         self.paused = False

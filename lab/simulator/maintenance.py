@@ -1,4 +1,4 @@
-"""What people do who stop the cluster's software on a node: update it under running services, or start one by hand."""
+"""Simulates manual work on stopped nodes: software updates in maintenance mode, and services started by hand."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ if TYPE_CHECKING:
     from lab.simulator.cluster import SimulatedCluster
 
 SET_MS = (1_000, 3_000)
-"""How long they wait after the property was set, before they stop a node."""
+"""The delay between enabling maintenance mode and stopping the first node."""
 AWAY_MS = (2_000, 25_000)
 ENDED_MS = (1_000, 30_000)
-"""When after the stop maintenance ends: before the node is back as often as after that."""
+"""The delay until maintenance mode ends. It ends before the node returns about half of the time."""
 UPDATED_MAX = 5
-"""Of more nodes the last would be stopped when all should long be well."""
+"""The most nodes in one update. With more, the update would outlast the run's fault phase."""
 
 
 def update_software(cluster: SimulatedCluster, rng: random.Random) -> str:
-    """Stop one node's software in maintenance, or several nodes' one after the other, and start it again."""
+    """Restart the cluster services of one or more nodes in maintenance mode."""
     world = cluster.world
     names = list(cluster.scenario.nodes)
     rng.shuffle(names)
@@ -39,9 +39,9 @@ def update_software(cluster: SimulatedCluster, rng: random.Random) -> str:
 
 
 def start_by_hand(cluster: SimulatedCluster, rng: random.Random) -> str:
-    """Stop one node's software, and start a service there before it is started again, as a package's update does.
+    """Start a service while a node's cluster services are stopped, as a package upgrade might.
 
-    That it runs twice then is not the cluster's doing; that it still does in the end would be.
+    The resulting second instance is not a violation, but the cluster must eventually stop it.
     """
     machine = cluster.machines[rng.choice(cluster.scenario.nodes)]
     resource = rng.choice(PRIMITIVES)

@@ -1,4 +1,4 @@
-"""Three members and any number of remote nodes with a service each: a member that holds connections is lost."""
+"""Measures connection failover in a simulated cluster with three members and many remote nodes."""
 
 from __future__ import annotations
 
@@ -22,20 +22,20 @@ _CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updat
 
 
 class Loss(NamedTuple):
-    """Of a member."""
+    """The measured consequences of losing one member."""
 
     connections: int
-    """How many it held."""
+    """The number of remote node connections that the member ran."""
     to_owned_ms: int
-    """In virtual time, from the view without it until each machine has another owner."""
+    """The virtual time from the membership change until every remote node has an owner again."""
     processor_ms: int
-    """What that took of this process: the work of all members and machines together."""
+    """The real CPU time that all simulated nodes used during that period."""
     disturbed: int
-    """Services that were stopped."""
+    """The number of services that were stopped."""
 
 
 def started(count: int) -> SimulatedCluster:
-    """One in which everything runs. Raises TimeoutError, InvariantBroken."""
+    """Return a running cluster with `count` remote nodes. Raises TimeoutError or `InvariantBroken`."""
     members, remotes = names(3), tuple(f"r{number}" for number in range(count))
     scenario = Scenario(
         1, members, fencing=False, faults=(), event_us=EVENT_US, remotes=remotes,
@@ -59,7 +59,7 @@ def started(count: int) -> SimulatedCluster:
 
 
 def lose_a_member(cluster: SimulatedCluster, *, dc: bool) -> Loss:
-    """The DC, or another one. Raises TimeoutError, InvariantBroken."""
+    """Power off the DC or another member and measure the recovery. Raises TimeoutError or `InvariantBroken`."""
     world, remotes = cluster.world, cluster.remotes.values()
     lost = next(each for each in cluster.machines.values() if (each is cluster.dc()) == dc)
     other = next(each for each in cluster.machines.values() if each is not lost)
@@ -75,7 +75,7 @@ def lose_a_member(cluster: SimulatedCluster, *, dc: bool) -> Loss:
 
 
 def _services(cluster: SimulatedCluster) -> set[tuple[str, int]]:
-    """Each with the call of its last operation."""
+    """Return each service on a remote node with the call id of its latest operation."""
     records = (each for remote in cluster.remotes.values() for each in remote.disk.run.resources.values())
     return {(each.resource, max(result.call_id for result in each.history)) for each in records}
 

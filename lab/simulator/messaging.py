@@ -1,4 +1,4 @@
-"""The simulated shell of the messaging layer over the real node core."""
+"""Simulates the I/O of the heartbeat daemon around the real core of the native protocol."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 
 class MessagingProcess(LayerProcess[HeartbeatNode]):
-    """heartbeat."""
+    """A simulated heartbeat process that uses the native protocol."""
 
     def __init__(self, machine: SimulatedMachine) -> None:
         scenario = machine.cluster.scenario
@@ -66,19 +66,19 @@ class MessagingProcess(LayerProcess[HeartbeatNode]):
         self.later(PING_MS, self._ping)
 
     def die(self, reason: str) -> None:
-        """The process that waited for this speaks, where it would be understood."""
+        """End the process. After a crash, start the crash announcements if the peers support them."""
         if self.alive and not self._left and self._life is not None and self.core.last_words_understood:
             LastWords(self.machine, self._life, self._to_all)
         super().die(reason)
 
     def paused_for(self, duration_ms: int) -> None:
-        """As the daemon does: the pause comes before all that is queued."""
+        """Notify the core of a long pause before any queued event, as the daemon does."""
         self._watch.resumed()
         if duration_ms > self.machine.cluster.scenario.deadtime_ms:
             self.dispatch(Paused(Milliseconds(duration_ms)))
 
     def dispatch(self, event: object) -> None:
-        """Give an event to the core, perform what it asks for."""
+        """Pass an event to the core and perform its effects."""
         for effect in self.core.handle(_event(event), self.world.now):
             self._perform(effect)
             if not self.alive:
@@ -118,7 +118,7 @@ class MessagingProcess(LayerProcess[HeartbeatNode]):
         cluster.invariants.membership.sent(self.machine.name, self.pid, packet, self.machine.disk.heartbeat)
         self._watch.sent(packet)
         if isinstance(packet, Heartbeat) and packet.is_goodbye:
-            # From this word on the others may start what ran here.
+            # After this announcement, the peers may start this node's resources.
             cluster.invariants.resources.left(packet.sender, self.machine.resources.active)
         self._to_all(packet, effect.to)
 
@@ -129,7 +129,7 @@ class MessagingProcess(LayerProcess[HeartbeatNode]):
                 cluster.network.datagram(self.machine.name, name, partial(_hand_over, machine, packet), kind)
 
     def datagram(self, packet: Packet) -> None:
-        """A datagram arrives from the network."""
+        """Receive a datagram from the network."""
         self.later(0, lambda: self._datagram(packet))
 
     def _datagram(self, packet: Packet) -> None:

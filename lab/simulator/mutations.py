@@ -1,8 +1,6 @@
-"""Would the simulator see it? Runs seeds on cores of which one line is wrong.
+"""Searches for simulator seeds that detect small mutations of the cores.
 
-usage: python -m lab.simulator.mutations FILE [--seeds N] [--jobs J] [--only WORDS]
-
-FILE has the mutations, and gets what was found: a run can be interrupted, and goes on where the last one ended.
+FILE lists the mutations and is updated with the results, so an interrupted search can be resumed.
 """
 
 import argparse
@@ -25,11 +23,11 @@ from lab.simulator.scenario import COMBINED, OF_HISTORIES, ON_COROSYNC, SEEDS
 if TYPE_CHECKING:
     from lab.simulator import runner
 else:
-    runner = on_demand("lab.simulator.runner")  # with the cores, which must not be there before they are changed
+    runner = on_demand("lab.simulator.runner")  # Import the cores only after the mutation is installed.
 
 
 class Mutation(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
-    """A text that stands once in a file, and what takes its place."""
+    """A replacement for a piece of source text that occurs exactly once in a file."""
 
     file: str
     right: str
@@ -37,11 +35,11 @@ class Mutation(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
     also: tuple[tuple[str, str, str], ...] = ()
     """File, right and wrong text of further changes, where guards in several files prevent the same harm."""
     seed: int | None = None
-    """One in which it is seen."""
+    """A seed that detects the mutation."""
     tried: int = 0
-    """Until there is one: in how many it was not."""
+    """The number of seeds that have been tried without detecting it."""
     why: str = ""
-    """Why no seed can show it, such as a first guard behind which this one stands. None is looked for then."""
+    """The reason why no seed can detect the mutation, such as a redundant guard. It disables the search."""
 
     @property
     def changes(self) -> tuple[tuple[str, str, str], ...]:
@@ -50,7 +48,7 @@ class Mutation(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
 
 
 def read(path: Path) -> dict[str, Mutation]:
-    """The mutations by what is wrong with them."""
+    """Read the mutations, keyed by their descriptions."""
     return msgspec.convert(tomllib.loads(path.read_text()), dict[str, Mutation])
 
 
@@ -63,7 +61,7 @@ def _write(path: Path, mutations: dict[str, Mutation]) -> None:
 
 
 def first_seen(mutation: Mutation, seeds: Iterable[int]) -> tuple[int, str] | None:
-    """In a process that has loaded no core: the first of the seeds that fails with the mutation, and how."""
+    """Return the first seed that fails under the mutation, and its error. The process must not have imported a core."""
     for change in mutation.changes:
         mutate_on_import(*change)
     for seed in seeds:
@@ -73,18 +71,18 @@ def first_seen(mutation: Mutation, seeds: Iterable[int]) -> tuple[int, str] | No
 
 
 def _next_seeds(mutation: Mutation, usual: Sequence[int]) -> Sequence[int]:
-    """The second engine runs in seeds of its own."""
+    """Return the next seeds to try. Mutations of the Corosync core need Corosync seeds."""
     seeds = ON_COROSYNC[: len(usual)] if mutation.file.startswith("heartbeat/corosync/") else usual
     return seeds[mutation.tried :][: min(50, max(4, mutation.tried))]
 
 
 def fresh_processes(jobs: int) -> ProcessPoolExecutor:
-    """For `first_seen`."""
+    """Return a pool that runs each task in a new process, as `first_seen` requires."""
     return ProcessPoolExecutor(jobs, multiprocessing.get_context("spawn"), max_tasks_per_child=1)
 
 
 def main() -> int:
-    """0 when each mutation has been seen."""
+    """Search for seeds, and return 0 if every mutation is detected."""
     parser = argparse.ArgumentParser(prog="python -m lab.simulator.mutations", description=__doc__)
     parser.add_argument("file", type=Path)
     parser.add_argument("--seeds", type=int, default=2000, help="for each mutation at most (default 2000)")
@@ -98,7 +96,8 @@ def main() -> int:
     seeds = [family[each] if family else chance.randrange(SEEDS) for each in range(options.seeds)]
     chosen = {name: each for name, each in mutations.items() if options.only in f"{name} {each.file}" and not each.why}
     with fresh_processes(options.jobs) as pool:
-        # Few seeds for all before many for the stubborn ones, and never so many that much is lost by an interruption.
+        # Start with small batches for all mutations. The batch size is limited so that an interruption loses little
+        # work.
         while left := {name: each for name, each in chosen.items() if each.seed is None and each.tried < len(seeds)}:
             turns = {name: _next_seeds(each, seeds) for name, each in left.items()}
             running = {pool.submit(first_seen, left[name], turn): name for name, turn in turns.items()}

@@ -1,4 +1,4 @@
-"""The simulated network: datagrams and streams that are late, lost, doubled, reordered and cut, one way or both."""
+"""The simulated network, which can delay, drop, duplicate and reorder packets, and cut paths in either direction."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ if TYPE_CHECKING:
     from lab.simulator.world import World
 
 BREAK_AFTER_MS = (200, 1500)
-"""How long after a cut the ends of a stream notice (keepalive and retransmission bounds of the shell)."""
+"""How long the ends of a stream take to detect a cut, given the daemon's TCP timeouts."""
 
 RESEND_MS = 200
-"""When TCP sends again what was lost."""
+"""The TCP retransmission delay."""
 
 
 @dataclass
 class Weather:
-    """How bad the network is at the moment."""
+    """The network's current delay, loss rate and duplication rate."""
 
     delay_ms: tuple[int, int] = (0, 3)
     loss: float = 0.0
@@ -29,9 +29,9 @@ class Weather:
 
 
 class Stream:
-    """A connection between two lives of messaging layers: ordered in each direction, and lost as a whole.
+    """A TCP connection between two heartbeat daemons. It delivers in order and fails as a whole.
 
-    While there is no way, what was sent waits (as TCP sends it again); when the stream breaks it is lost.
+    While the path is cut, sent data stays queued. It is lost if the stream breaks.
     """
 
     def __init__(self, number: int, ends: tuple[str, str]) -> None:
@@ -43,12 +43,12 @@ class Stream:
         self.on_break: dict[str, Callable[[], None]] = {}
 
     def other(self, end: str) -> str:
-        """The machine at the other end."""
+        """Return the machine at the other end."""
         return self.ends[1] if self.ends[0] == end else self.ends[0]
 
 
 class Network:
-    """Who can reach whom, and the delivery of everything between machines."""
+    """Tracks connectivity and delivers datagrams and stream data between machines."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -59,13 +59,13 @@ class Network:
         self._streams: dict[Stream, None] = {}
         self._numbers = 0
         self.stopped: Counter[tuple[str, str]] = Counter()
-        """By sender and receiver, the datagrams and streams that a cut has ended."""
+        """The number of datagrams and streams that cuts have blocked, by sender and receiver."""
         self.lost_in_weather = 0
 
     # -- faults ----------------------------------------------------------------------------------------------------
 
     def cut(self, sender: str, receiver: str) -> None:
-        """Nothing from `sender` arrives at `receiver` any more."""
+        """Drop all traffic from `sender` to `receiver`."""
         self._cut[(sender, receiver)] = True
         for stream in self._streams:
             if sender in stream.ends and receiver in stream.ends:
@@ -73,45 +73,45 @@ class Network:
                 self._world.after(delay, functools.partial(self._break_if_cut, stream))
 
     def slow(self, sender: str, delay_ms: int) -> None:
-        """What `sender` says on streams takes so much longer; its datagrams do not."""
+        """Add a delay to a sender's streams, but not to its datagrams."""
         self._slow[sender] = delay_ms
 
     def block_streams(self, first: str, second: str) -> None:
-        """Only datagrams pass between two machines from now on, as with a firewall that knows only UDP."""
+        """Block streams between two machines, like a firewall that allows only UDP."""
         self._no_streams[frozenset((first, second))] = True
         for stream in self._streams:
             if first in stream.ends and second in stream.ends:
                 self._world.after(self._world.delay(*BREAK_AFTER_MS), functools.partial(self._break_if_cut, stream))
 
     def stream_passes(self, sender: str, receiver: str) -> bool:
-        """Whether there is a way for streams in this direction."""
+        """Return whether stream data can pass from `sender` to `receiver`."""
         return self.passes(sender, receiver) and frozenset((sender, receiver)) not in self._no_streams
 
     def heal(self) -> None:
-        """Undo every cut and bad weather."""
+        """Remove all cuts, delays and packet loss."""
         self._cut.clear()
         self._slow.clear()
         self._no_streams.clear()
         self.weather = Weather()
 
     def mend(self, ways: Iterable[tuple[str, str]]) -> None:
-        """Undo these cuts."""
+        """Restore the given (sender, receiver) paths."""
         for way in ways:
             self._cut.pop(way, None)
 
     @property
     def has_cuts(self) -> bool:
-        """Whether any way is missing."""
+        """Whether any path is cut."""
         return bool(self._cut)
 
     def passes(self, sender: str, receiver: str) -> bool:
-        """Whether there is a way in this direction."""
+        """Return whether datagrams can pass from `sender` to `receiver`."""
         return (sender, receiver) not in self._cut
 
     # -- datagrams -------------------------------------------------------------------------------------------------
 
     def datagram(self, sender: str, receiver: str, deliver: Callable[[], None], kind: str = "") -> None:
-        """Deliver once, twice or never, at some time. `kind`: as what its loss is counted."""
+        """Send a datagram, which may be delayed, duplicated or lost. A loss is counted under `kind`."""
         world = self._world
         copies = 2 if world.chance(self.weather.duplicates) else 1
         for _ in range(copies):
@@ -132,7 +132,7 @@ class Network:
     # -- streams ---------------------------------------------------------------------------------------------------
 
     def connect(self, first: str, second: str) -> Stream:
-        """A new stream between two machines."""
+        """Open a stream between two machines."""
         self._numbers += 1
         stream = Stream(self._numbers, (first, second))
         self._streams[stream] = None
@@ -160,7 +160,7 @@ class Network:
             self._world.after(RESEND_MS, lambda: self._pump(stream, sender))
 
     def close(self, stream: Stream, closer: str) -> None:
-        """One end closes: the other end hears of it, where there is a way, else after the bound."""
+        """Close a stream. The other end notices promptly if it is reachable, and otherwise after a timeout."""
         if not stream.open:
             return
         stream.on_break.pop(closer, None)
@@ -170,14 +170,14 @@ class Network:
             self._break_later(stream)
 
     def vanish(self, machine: str) -> None:
-        """A machine lost its power: the other ends notice after a while."""
+        """Let the streams of a machine that lost power time out."""
         for stream in self._streams:
             if stream.open and machine in stream.ends:
                 stream.on_break.pop(machine, None)
                 self._break_later(stream)
 
     def process_ended(self, machine: str) -> None:
-        """The messaging layer of a machine died: the kernel closes its streams."""
+        """Close the streams of a machine whose heartbeat daemon has died, as its kernel would."""
         for stream in list(self._streams):
             if machine in stream.ends:
                 self.close(stream, machine)
@@ -191,7 +191,7 @@ class Network:
             self.break_stream(stream)
 
     def break_stream(self, stream: Stream) -> None:
-        """The stream is over; each end that is still there is told."""
+        """End a stream and notify its remaining ends."""
         if not stream.open:
             return
         stream.open = False

@@ -1,6 +1,6 @@
-"""Cores that count on a node's own reset before it is certain, or don't see to it.
+"""Deliberate defects in watchdog fencing.
 
-Only seeds in which nodes reset themselves can catch them (`scenario.FIRST_WITH_WATCHDOGS`).
+Only seeds with watchdogs can detect them (`scenario.FIRST_WITH_WATCHDOGS`).
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from stonith.own_resets import NotCertain, OwnResets
 
 
 def others_take_over_before_the_watchdog_strikes() -> AbstractContextManager[None]:
-    """A lost node counts as reset half a second after the majority went on without it."""
+    """Treat a lost node as reset half a second after the majority has excluded it."""
 
     def down_at(own_resets: OwnResets, target: str, life: int) -> Milliseconds:
         since = own_resets.promised(target, life).without_since
@@ -27,7 +27,7 @@ def others_take_over_before_the_watchdog_strikes() -> AbstractContextManager[Non
 
 
 def a_watchdog_is_fed_by_who_is_alone() -> AbstractContextManager[None]:
-    """A node feeds its watchdog whoever vouches for it."""
+    """Make a node feed its watchdog even if it has lost contact with the majority."""
 
     def holds(_promise: Promise, _voters: Collection[str], _down: Collection[str], _now: Milliseconds) -> bool:
         return True

@@ -1,6 +1,6 @@
-"""A messaging layer that is played: nothing is agreed on, a node is in the views that it is told of.
+"""A scripted messaging layer, which installs the views that a test dictates without any agreement protocol.
 
-With it a test can say to the millisecond what the other daemons of a node hear, and in which order.
+It lets a test control the order and exact timing of the events that crmd and lrmd receive.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ MESSAGE_MS = 1
 
 
 class PlayedMessaging(SimulatedSupervisor):
-    """heartbeat, as far as crmd and lrmd know it."""
+    """A scripted replacement for the heartbeat daemon."""
 
     def __init__(self, machine: SimulatedMachine, stage: Stage) -> None:
         super().__init__(machine)
@@ -49,20 +49,20 @@ class PlayedMessaging(SimulatedSupervisor):
         self.view: View | None = None
         self.generation = stage.next_generation(machine.name)
         self.restart_ms: int | None = 200
-        """How long a controller that died is away; None: for ever."""
+        """The delay before a dead controller is restarted, or None to leave it dead."""
         self._departed = Departed()
         self._held: list[tuple[str, Transmit]] = []
-        """What came from a view that is not installed here yet."""
+        """Messages from a view that this node has not installed yet."""
 
     def boot(self) -> None:
-        """Start the others at once."""
+        """Start the executor and the controller immediately."""
         self.start_child("lrmd")
         self.start_child("crmd")
 
-    # -- what happens to the node ----------------------------------------------------------------------------------
+    # Events from the test
 
     def install(self, view: View, quorum: Quorum, left: tuple[str, ...], lost: tuple[str, ...]) -> None:
-        """The node is in this view now, unless it has a newer one."""
+        """Install a view, unless the node is not a member of it or has a newer one."""
         if Member(self.machine.name, self.generation) not in view.members:
             return
         if self.view is not None and self.view.number >= view.number:
@@ -77,7 +77,7 @@ class PlayedMessaging(SimulatedSupervisor):
             self.deliver(sender, message)
 
     def lose_view(self) -> None:
-        """The node finds that it is in no view."""
+        """Drop the current view and begin a new incarnation."""
         self.view = None
         self._departed.forget()
         self.generation = self._stage.next_generation(self.machine.name)
@@ -85,11 +85,11 @@ class PlayedMessaging(SimulatedSupervisor):
         self.tell("crmd", ViewLost("test"))
 
     def ask_to_stop(self) -> None:
-        """`heartbeat stop`."""
+        """Ask the controller to shut down, as `heartbeat stop` does."""
         self.tell("crmd", StopRequested("test"))
 
     def deliver(self, sender: str, message: Transmit) -> None:
-        """A message of another node's controller arrives."""
+        """Deliver a message from another node's controller."""
         current = self.view.number if self.view is not None else 0
         if current < message.view:
             self._held.append((sender, message))
@@ -99,14 +99,14 @@ class PlayedMessaging(SimulatedSupervisor):
                 self.tell("crmd", Delivered(member, message.view, message.payload))
 
     def peer_changed(self, name: str, state: PeerState) -> None:
-        """The controller of another node died, or is back."""
+        """Report that another node's controller has died or restarted."""
         if self.view is not None and name in self.view.names:
             self.tell("crmd", PeerProcess(name, state))
 
-    # -- what the children do and say ------------------------------------------------------------------------------
+    # Events from the child processes
 
     def dispatch(self, event: object) -> None:
-        """Play the part of the core."""
+        """Handle an event from a child process in place of the real core."""
         match event:
             case ChildAttached("lrmd"):
                 self._tell_executor()
@@ -120,7 +120,7 @@ class PlayedMessaging(SimulatedSupervisor):
                 self._said(message)
 
     def restart_controller(self) -> None:
-        """Start crmd, unless it runs."""
+        """Start crmd if it is not running."""
         if self.machine.controller is None:
             self.start_child("crmd")
             self._stage.tell_peers(self.machine.name, "up")

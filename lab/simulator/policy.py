@@ -1,4 +1,4 @@
-"""The policy engine's worker beside a simulated controller: the real one, fed as the daemon feeds it."""
+"""Runs the real scheduler worker for a simulated controller, using the same messages as the daemon."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ if TYPE_CHECKING:
 
 
 class PolicyProcess:
-    """A worker that gets the whole document once, and then what changed.
+    """A scheduler worker that receives the whole CIB once and then only patches.
 
-    Its document must always be the controller's (promise 3): every refusal because it is another one breaks that.
+    Its CIB must always match the controller's. A mismatch violates the replica-agreement invariant.
     """
 
     def __init__(self, node: str, document: Callable[[], bytes], watch: Watch) -> None:
@@ -29,16 +29,16 @@ class PolicyProcess:
         self._worker: Worker | None = None
 
     def patched(self, patch: Patch) -> None:
-        """The controller's document changed."""
+        """Forward a change of the controller's CIB to the worker."""
         if self._worker is not None:
             self._tell(ApplyPatch(patch))
 
     def replaced(self) -> None:
-        """The controller's document is another one, or the worker died: the next one loads it."""
+        """Discard the worker, so that the next run loads the whole CIB again."""
         self._worker = None
 
     def schedule(self, wanted: ToPolicyEngine) -> Scheduled | ScheduleFailed:
-        """Ask for a decision."""
+        """Run the scheduler and return its result."""
         if self._worker is None:
             self._worker = Worker(as_run=True)
             self._tell(LoadDocument(self._document()))

@@ -1,7 +1,7 @@
-"""What is behind the simulated fence devices: slow, failing, hanging, late with its report, never lying.
+"""Simulated fence devices, which may be slow, fail or hang, but never falsely report success.
 
-A `switch` has one outlet for each node. Of two power `supplies` each node has both, and is off when both are. A
-`fabric` cuts nodes off from the shared disks: it has no reboot, and `on` lets a node in again.
+A `switch` has one outlet per node. With `supplies`, each node has two power supplies and is off only if both are. A
+`fabric` cuts nodes off from the shared disks. It has no reboot action, and `on` restores access.
 """
 
 from __future__ import annotations
@@ -38,25 +38,25 @@ BOOT_MS = (4000, 15000)
 
 
 class Power:
-    """Cuts machines off when a fence agent asks for it, and says so only afterwards."""
+    """Executes the requests of simulated fence agents, and reports success only after acting."""
 
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
         self.failures_left = 0
         self.hangs = False
-        """Whether the agents of these failures never end."""
+        """Whether failing agents hang instead of exiting."""
         self.delay_ms = (100, 1500)
         self.report_ms = (0, 200)
-        """How long after the fact the agent says so."""
+        """The delay between an action and the agent's reply."""
         self._off: dict[str, set[str]] = {name: set() for name in (*cluster.scenario.nodes, *cluster.scenario.remotes)}
-        """Node -> the devices that keep it from power."""
+        """For each node, the devices that have switched its power off."""
 
     def has_power(self, node: str) -> bool:
-        """Whether a node can be on."""
+        """Return whether at least one of the node's power supplies is on."""
         return len(self._off[node]) < max(1, len(self._cluster.scenario.fence_devices))
 
     def restore(self) -> None:
-        """Everything is well, and somebody switches nodes on that are off. A fencing that is amid its steps goes on."""
+        """Repair the devices and restore power to nodes that are off. A multi-step fencing in progress continues."""
         self.failures_left = 0
         self.delay_ms = (100, 500)
         self.report_ms = (0, 200)
@@ -65,7 +65,7 @@ class Power:
                 devices.clear()
 
     def ask(self, asking: SimulatedMachine, operation: Operation, done: Callable[[int, str], None]) -> None:
-        """A fence agent runs on `asking`; `done(exit code, output)` ends it."""
+        """Simulate a fence agent on the node `asking`, and call `done(exit_code, output)` when it finishes."""
         world = self._cluster.world
         action = operation.action
         if action in ("metadata", "meta-data"):
@@ -79,7 +79,7 @@ class Power:
             target = next(
                 (operation.parameters[k] for k in ("port", "plug", "nodename") if k in operation.parameters), ""
             )
-            # Who is cut off by a fabric runs on, and is lost once more when it notices: that is another loss.
+            # A node that a fabric cuts off keeps running and later resets itself, which counts as a second loss.
             cuts_power = action in ("off", "reboot") and self._cluster.scenario.devices != "fabric"
             if cuts_power and target in self._cluster.all_machines:
                 self._cluster.invariants.fencing.begins(
@@ -114,7 +114,7 @@ class Power:
             world.after(world.delay(*self.report_ms), lambda: self._report(asking, machine, done, is_down=is_down))
 
     def _switch(self, machine: SimulatedMachine, device: str, action: str, reason: str) -> bool:
-        """Do it; whether this made sure that the node does nothing any more."""
+        """Perform a fence action, and return whether the node is now safely fenced."""
         if self._cluster.scenario.devices == "fabric":
             (machine.get_disks_back if action == "on" else machine.lose_disks)()
             return action != "on"

@@ -1,4 +1,4 @@
-"""What agents do that note their position in a private attribute: it moves on all the time, on every node."""
+"""Simulates agents that keep publishing their replication position in a private node attribute."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ PAUSE_MS = (50, 1_500)
 
 
 def private_notes(cluster: SimulatedCluster, rng: random.Random) -> str:
-    """For a while an agent on each node notes the time, which only grows."""
+    """Make an agent on each node write increasing values to a private attribute for a while."""
     lasts = rng.randint(*LASTS_MS)
     for machine in cluster.machines.values():
         at = 0

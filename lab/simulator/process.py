@@ -1,4 +1,4 @@
-"""A simulated process: events in, timers, connections to other processes, a death that the others notice."""
+"""Simulated processes with event queues and timers, and the Unix sockets between them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class SimulatedProcess:
-    """Base of the three daemons' shells. Subclasses implement `dispatch` (an event for the core)."""
+    """The base class of simulated daemons. Subclasses implement `dispatch`."""
 
     name = "process"
 
@@ -26,33 +26,33 @@ class SimulatedProcess:
         self.alive = True
         self.born_at = machine.world.now
         self.links: dict[object, SimulatedLink] = {}
-        """Between a controller and remote machines, by what this process calls them."""
+        """The connections between controllers and remote nodes, keyed by this process's identifier for each."""
         self._timers: dict[str, object] = {}
         self._backlog: list[Callable[[], None]] = []
         self._ready: deque[Callable[[], None]] = deque()
-        """What waits for the machine's processor."""
+        """The actions that are waiting for the machine's CPU."""
         self._stalled_at: int | None = None
 
     def __str__(self) -> str:
         return f"{self.machine.name}/{self.name}"
 
     def dispatch(self, event: object) -> None:
-        """Give one event to the core and perform its effects."""
+        """Pass one event to the core and perform its effects."""
         raise NotImplementedError
 
     def paused_for(self, duration_ms: int) -> None:
-        """The process runs again after a pause; called before anything that came in meanwhile."""
+        """Handle the end of a pause. This is called before any event that arrived during the pause."""
 
     def post(self, event: object, delay_ms: int = 0) -> None:
-        """Let `dispatch(event)` happen after the delay, if the process lives then; a pause makes it wait."""
+        """Dispatch an event after a delay, if the process is still alive. A pause postpones the event."""
         self.later(delay_ms, lambda: self.dispatch(event))
 
     def later(self, delay_ms: int, action: Callable[[], None]) -> None:
-        """Do something as this process after the delay, if it lives then."""
+        """Run an action in this process after a delay, if the process is still alive."""
         self.world.after(delay_ms, lambda: self._arrive(action))
 
     def take(self, event: object) -> None:
-        """Let `dispatch(event)` happen now, or when a pause is over."""
+        """Dispatch an event now, or as soon as the process resumes."""
         self._arrive(lambda: self.dispatch(event))
 
     def _arrive(self, action: Callable[[], None]) -> None:
@@ -82,17 +82,17 @@ class SimulatedProcess:
 
     @property
     def stalled(self) -> bool:
-        """Whether it does not run at the moment, alone or with its whole machine."""
+        """Whether the process or its whole machine is paused."""
         return self.machine.paused or self._stalled_at is not None
 
     def stall(self) -> None:
-        """This process alone does not run until `go_on` (SIGSTOP, or starved of the processor)."""
+        """Pause this process until `go_on` is called, as SIGSTOP or CPU starvation would."""
         if self.alive and self._stalled_at is None:
             self._stalled_at = self.world.now
             self.world.trace(str(self), "stalls")
 
     def go_on(self) -> None:
-        """The end of `stall`."""
+        """Resume a process that `stall` paused."""
         if not self.alive or self._stalled_at is None:
             return
         duration, self._stalled_at = self.world.now - self._stalled_at, None
@@ -101,7 +101,7 @@ class SimulatedProcess:
             self.resume(duration)
 
     def resume(self, duration_ms: int) -> None:
-        """After a pause: the shell notices first, then handles what piled up."""
+        """Notify the process of a pause, then run the actions that were queued during it."""
         if self._stalled_at is not None:
             return
         backlog, self._backlog = self._backlog, []
@@ -112,13 +112,13 @@ class SimulatedProcess:
                 action()
 
     def set_timer(self, name: str, at: int) -> None:
-        """Perform SetTimer."""
+        """Set or replace a named timer."""
         token = object()
         self._timers[name] = token
         self.later(at - self.world.now, lambda: self._fire(name, token))
 
     def cancel_timer(self, name: str) -> None:
-        """Perform CancelTimer."""
+        """Cancel a named timer."""
         self._timers.pop(name, None)
 
     def _fire(self, name: str, token: object) -> None:
@@ -127,7 +127,7 @@ class SimulatedProcess:
             self.dispatch(TimerFired(name))
 
     def die(self, reason: str) -> None:
-        """The process ends at once; connections end after what was sent has been read."""
+        """End the process immediately. Its connections close after their pending data has been read."""
         if not self.alive:
             return
         self.alive = False
@@ -139,17 +139,17 @@ class SimulatedProcess:
 
 
 class EndPoint(Protocol):
-    """What a connection's receiving side is told."""
+    """The receiving side of a simulated socket."""
 
     def received(self, message: object) -> None:
-        """The other side's message."""
+        """Handle a message from the peer."""
 
     def closed(self) -> None:
-        """The other side is gone."""
+        """Handle the end of the connection."""
 
 
 class SimulatedSocket:
-    """A Unix socket between two processes of one machine: ordered, reliable, ended by a death."""
+    """An ordered, reliable Unix socket between two processes, which closes when either dies."""
 
     def __init__(self, first: SimulatedProcess, second: SimulatedProcess) -> None:
         self.ends = (first, second)
@@ -158,7 +158,7 @@ class SimulatedSocket:
         self.handlers: dict[SimulatedProcess, EndPoint] = {}
 
     def send(self, sender: SimulatedProcess, message: object) -> None:
-        """Queue a message for the other side; lost when the other side is dead."""
+        """Queue a message for the peer. It is lost if the peer has died."""
         if not self.open:
             return
         side = self.ends.index(sender)
@@ -172,7 +172,7 @@ class SimulatedSocket:
             self.handlers[receiver].received(message)
 
     def end(self, dead: SimulatedProcess) -> None:
-        """`dead` is gone: the other side reads what is left, then the end."""
+        """Close the socket because one process has died. The peer first receives any pending messages."""
         if not self.open:
             return
         self.open = False
@@ -190,5 +190,5 @@ class SimulatedSocket:
 
 
 def _next_read(process: SimulatedProcess) -> int:
-    """When the other side reads what is said now."""
+    """Draw the arrival time of a message that is sent now."""
     return process.world.now + process.world.delay(*process.machine.cluster.tempo.socket)

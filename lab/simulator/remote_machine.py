@@ -1,4 +1,4 @@
-"""A remote or guest node: the simulated shell of its daemon over the real core, above an executor like any other."""
+"""Simulates a remote or guest node, and the I/O of its daemon around the real core."""
 
 from __future__ import annotations
 
@@ -40,18 +40,18 @@ EXECUTOR_AGAIN_MS = 100
 
 
 class SimulatedRemote(SimulatedMachine):
-    """Its daemon stands where a member has the messaging layer; it has no controller."""
+    """A simulated remote or guest node. It runs `remoted` in place of heartbeat and has no controller."""
 
     is_member = False
 
     def __init__(self, name: str, cluster: SimulatedCluster, launcher: str = "") -> None:
-        """`launcher`: the resource in which a guest runs."""
+        """For a guest node, `launcher` is the resource that runs it."""
         super().__init__(name, cluster)
         self.launcher = launcher
         self.host: SimulatedMachine | None = None
-        """Where a guest runs."""
+        """The machine that hosts this guest node."""
         self.stranger = ""
-        """Where something else answers on its port: what a member says of that."""
+        """If set, another program answers on the node's port, and connections fail with this error."""
         self.has_systemd = True
         self.life_numbers = count(1)
         self.lease = NO_LEASE
@@ -59,30 +59,30 @@ class SimulatedRemote(SimulatedMachine):
 
     @property
     def daemon(self) -> RemotedProcess | None:
-        """The one that runs."""
+        """The running `remoted` process, if any."""
         return self.messaging if isinstance(self.messaging, RemotedProcess) else None
 
     @property
     def owner(self) -> str:
-        """The member that owns it; empty for none."""
+        """The member that owns this node, or an empty string."""
         return self.daemon.core.owner if self.daemon is not None else ""
 
     @property
     def holder(self) -> str:
-        """Its owner, unless the controller that claimed it is dead: a power cut ends no link, so it may not know."""
+        """The owner, or an empty string if its controller has died without the remote node noticing."""
         links = self.daemon.links.values() if self.daemon is not None else ()
         alive = (each.member.process.machine.name for each in links if each.member.process.alive)
         return self.owner if self.owner in alive else ""
 
     def start_messaging(self) -> None:
-        """`systemctl start`."""
+        """Start the daemon, as `systemctl start` does."""
         self.wanted = True
         if self.powered and self.messaging is None:
             self.messaging = RemotedProcess(self)
             self.messaging.boot()
 
     def stop_messaging(self) -> None:
-        """`systemctl stop`."""
+        """Stop the daemon, as `systemctl stop` does."""
         self.wanted = False
         if self.messaging is not None:
             self.messaging.post(StopAsked())
@@ -96,7 +96,7 @@ class SimulatedRemote(SimulatedMachine):
             self.executor = StopAllExecutor(self)
 
     def follow_launcher(self, host: SimulatedMachine) -> None:
-        """A guest has power while its resource is active."""
+        """Power a guest node on or off to match the state of its resource on `host`."""
         state = host.resources.active.get(self.launcher)
         if state == "started" and self.host is not host:
             self.power_off(f"{self.launcher} is started on {host.name}")
@@ -108,14 +108,14 @@ class SimulatedRemote(SimulatedMachine):
             self.cluster.invariants.resources.down(self.name)
 
     def power_on(self) -> None:
-        """No guest boots without its resource."""
+        """Boot the node. A guest node boots only while its resource is active."""
         if not self.powered and (self.host is not None or not self.launcher):
             self.lease = NO_LEASE
             super().power_on()
 
 
 class RemotedProcess(SimulatedSupervisor):
-    """pacekeeper-remoted: parent and controller of its executor."""
+    """A simulated pacekeeper-remoted process, which supervises and controls its executor."""
 
     name = "remoted"
 
@@ -130,25 +130,25 @@ class RemotedProcess(SimulatedSupervisor):
         self._emptying: EmptyExecutor | None = None
 
     def boot(self) -> None:
-        """Begin a life."""
+        """Begin a new incarnation and start the executor."""
         self._life, self._emptying = next(self._lives), None
         self.dispatch(LifeBegan(self._life))
         self.start_child("lrmd")
 
     @property
     def answers(self) -> bool:
-        """Whether a member that asks now hears what runs here."""
+        """Whether the daemon can currently report its resources to a member."""
         executor = self.machine.executor
         return self._emptying is None and not self.stalled and executor is not None and not executor.stalled
 
     def accept(self, link: SimulatedLink) -> int:
-        """A member has connected; returns the number of the link."""
+        """Accept a member's connection and return its identifier."""
         number = next(self._link_numbers)
         self.links[number] = link
         return number
 
     def dispatch(self, event: object) -> None:
-        """Look after the executor; give all else to the core, and perform what it asks for."""
+        """Handle an executor lifecycle event, or pass any other event to the core and perform its effects."""
         if isinstance(event, ChildAttached):
             self._attached()
         elif isinstance(event, ProcessExited):
@@ -177,7 +177,7 @@ class RemotedProcess(SimulatedSupervisor):
             self.dispatch(ExecutorConnected())
 
     def _executor_ended(self) -> None:
-        """One that is killed amid its last stops has another one finish them."""
+        """Restart the executor unless it has finished draining the node."""
         emptying = self._emptying
         if emptying is None or set(self.machine.disk.run.active_order) - set(emptying.leave):
             self.start_child("lrmd")

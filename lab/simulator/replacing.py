@@ -1,7 +1,7 @@
-"""Puts wrong functions in the place of real ones for a while.
+"""Temporarily replaces functions of the product with defective ones.
 
-What is replaced has to be there, and to be called as the wrong one can be: a defect that strikes nowhere, or ends in a
-TypeError, proves nothing.
+The original must exist, and the replacement must accept the same calls. A defect that never runs, or that only raises
+TypeError, would prove nothing.
 """
 
 from collections.abc import Callable, Iterator
@@ -12,12 +12,12 @@ Wrong = Callable[..., object]
 
 
 class NothingToReplace(Exception):
-    """The code has changed: what a defect replaces is not there any more, or is called in another way."""
+    """Raised if the function to replace no longer exists or has a different signature."""
 
 
 @contextmanager
 def replaced(*replacements: tuple[object, str, Wrong]) -> Iterator[None]:
-    """(owner, name, wrong) while the context lasts. Raises NothingToReplace before anything is changed."""
+    """Apply (owner, name, replacement) patches within the context. Raises `NothingToReplace` before applying any."""
     originals = [(owner, name, _replaceable(owner, name, wrong)) for owner, name, wrong in replacements]
     for owner, name, wrong in replacements:
         setattr(owner, name, wrong)
@@ -29,7 +29,7 @@ def replaced(*replacements: tuple[object, str, Wrong]) -> Iterator[None]:
 
 
 def _replaceable(owner: object, name: str, wrong: Wrong) -> object:
-    """What `wrong` takes the place of: it has to take the shortest and the longest call that the original takes."""
+    """Return the original function, after checking that `wrong` accepts its shortest and longest calls."""
     original = vars(owner).get(name)
     if not callable(original):
         raise NothingToReplace(f"{owner} has no function {name} of its own")

@@ -1,4 +1,4 @@
-"""Runs seeds: the faults, the healing, the last checks; and says what was reached."""
+"""Runs one seed: injects its faults, repairs them, and checks that the cluster converges."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ MUST_BE_REACHED = (
     "journeys with mishaps",
     "services started by hand",
 )
-"""A run of many seeds that reaches none of one of these has tested nothing of it."""
+"""The events that a run of many seeds must cover."""
 REACHED_WITH_FEATURE = {
     "stack": ("takeovers", "writes acknowledged"),
     "fencing": ("fencings",),
@@ -71,17 +71,17 @@ REACHED_IN_STORMS = (
 
 @dataclass
 class SeedResult:
-    """What came of one seed."""
+    """The result of one seed, as saved by `--record`."""
 
     seed: int
     broken: str
-    """Empty when every promise held and no core failed."""
+    """The error message, or an empty string if the seed passed."""
     digest: str
     virtual_ms: int
     reached: Counter[str] = field(default_factory=Counter)
     lines: list[str] = field(default_factory=list)
     promise: int = 0
-    """The number of the promise that was broken; 0 for none, and where a core failed by itself."""
+    """The number of the violated invariant, or 0 if the seed passed or a core raised an exception."""
 
 
 def make_cluster(world: World) -> SimulatedCluster:
@@ -95,7 +95,7 @@ def make_cluster(world: World) -> SimulatedCluster:
 
 
 def run_seed(seed: int, *, verbose: bool = False) -> SeedResult:
-    """Run one seed to its end; never raises for a broken promise, but says so."""
+    """Run one seed to its end. An invariant violation is returned in the result instead of being raised."""
     world = World(seed, verbose=verbose)
     cluster = make_cluster(world)
     scenario = cluster.scenario
@@ -109,7 +109,7 @@ def run_seed(seed: int, *, verbose: bool = False) -> SeedResult:
     except InvariantBroken as error:
         broken, promise = str(error), error.number
     except Exception as error:
-        # A defect of a core ends its daemon; here it ends the run, and has to be told with its seed.
+        # An exception in a core would crash its daemon. Here it ends the run and is reported with the seed.
         broken = f"the code failed at {world.now / 1000:.3f} s: {error!r}"
         if verbose:
             raise
@@ -120,7 +120,7 @@ def run_seed(seed: int, *, verbose: bool = False) -> SeedResult:
 
 
 def _settle(cluster: SimulatedCluster) -> None:
-    """After the healing the cluster has to become idle with everything running, and to stay so."""
+    """Repair all faults, and check that the cluster becomes and stays idle with all resources running."""
     world = cluster.world
     cluster.heal()
     end = world.now + SETTLE_MS

@@ -1,4 +1,4 @@
-"""What a seed means: how many nodes, which configuration, which workload, which faults and when."""
+"""Derives the nodes, configuration, workload and faults of a simulation from its seed."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from lab.simulator.corosync.conf import CorosyncConf
 
 FAULTS_BEGIN_MS = 15_000
 FAULTS_END_MS = 110_000
-"""Then everything heals; the run ends when the cluster is idle, within a bound."""
+"""The time at which all faults are repaired. The cluster must then converge within `SETTLE_MS`."""
 SETTLE_MS = 150_000
 
 MARKS = 10
-"""Configuration changes of clients in a run."""
+"""The number of configuration changes that clients make in a run."""
 
 PRIMITIVES = ("ip", "disk", "web", "db", "cache", "mail", "queue", "index", "report")
 MOVABLE = "share"
-"""With habits: a resource at a place that administrators change, and that they delete while it runs."""
+"""A resource that administrators reconfigure and delete while it is running."""
 GUESTS = ("guest", "desktop")
-"""With routines: virtual machines, which migrate live."""
+"""The virtual machines that migrate live in seeds with `ROUTINES`."""
 FENCE_DEVICE = "power"
 
 KINDS = (
@@ -66,33 +66,31 @@ KINDS = (
 
 
 FIRST_WITH_HABITS = 1 << 30
-"""Seeds from here on also have agents, devices and administrators as they are met in use (`habits`). Those below mean
-what they meant before, so that a seed that once failed still shows what it showed."""
+"""The first seed that adds the faults in `HABITS`. New faults get a new range, so that old seeds keep their meaning."""
 
 FIRST_WITH_WATCHDOGS = 4 * FIRST_WITH_HABITS
-"""In seeds from here on no device fences: three or five nodes reset themselves by their watchdogs."""
+"""The first seed in which three or five nodes use watchdog fencing instead of a fence device."""
 
 FIRST_OF_TWO = 5 * FIRST_WITH_HABITS
-"""Seeds from here on have two nodes, and an arbiter or an address of `ping` that decides between them."""
+"""The first seed with two nodes and an arbiter or ping address as tiebreaker."""
 
 FIRST_WITH_ROUTINES = 6 * FIRST_WITH_HABITS
-"""Seeds from here on have habits, in one of seven watchdogs, and the ROUTINES."""
+"""The first seed that adds `ROUTINES` to `HABITS`. One in seven of these seeds uses watchdogs."""
 
 FIRST_WITH_COINCIDENCES = 12 * FIRST_WITH_HABITS
-"""Seeds from here on have the COINCIDENCES in the place of the routines."""
+"""The first seed that has `COINCIDENCES` instead of `ROUTINES`."""
 
 SEEDS = 14 * FIRST_WITH_HABITS
-"""Fresh ones are drawn from below this: three in seven have routines, one has coincidences."""
+"""The upper bound of the default range for random seeds."""
 
 OF_MANY = range(15 * FIRST_WITH_HABITS, 16 * FIRST_WITH_HABITS)
-"""Seeds with 3 to 30 nodes, whose processors take time and whose machines stand still. Each takes several times as
-long as the others, so they are drawn only on request."""
+"""The seeds with 3 to 30 nodes, CPU costs and pauses. They are slow, so they are outside the default range."""
 
 ON_COROSYNC = range(20 * FIRST_WITH_HABITS, 21 * FIRST_WITH_HABITS)
-"""Seeds with the second engine. Drawn only on request."""
+"""The seeds that use the Corosync stack."""
 
 OF_HISTORIES = range(25 * FIRST_WITH_HABITS, 26 * FIRST_WITH_HABITS)
-"""Short storms with clients that write and read all the time. Drawn only on request."""
+"""The seeds with short fault storms and concurrent CIB clients."""
 
 COMBINED = range(26 * FIRST_WITH_HABITS, 27 * FIRST_WITH_HABITS)
 """The seeds of the campaign, which draw all features independently: see `lab.simulator.combined`."""
@@ -102,7 +100,7 @@ OF_REPLICAS = (
     *("controller_stalls", "controller_stalls", "cut", "one_way_cut", "isolate", "partition", "weather"),
     *("slow_disk", "slow_disk", "disk_full", "blackout", "slow_dc_dies"),
 )
-"""What comes between a client and its answer."""
+"""The faults that can disturb CIB replication."""
 
 OF_COROSYNC = (
     ("kill_corosync", 2),
@@ -116,13 +114,13 @@ OF_COROSYNC = (
     ("streams_closed", 2),
     ("one_after_the_other", 1),
 )
-"""Methods of `corosync.cluster.CorosyncInjector`."""
+"""The Corosync faults and their weights. Each is a method of `CorosyncInjector`."""
 OF_MEMBERS = (
     *("power_cut", "kill_crmd", "kill_heartbeat", "short_pause", "long_pause", "messaging_stalls", "controller_stalls"),
     *("cut", "one_way_cut", "isolate", "partition", "weather", "graceful_stop", "slow_disk", "blackout"),
     *("power_fails_amid", "restart_in_a_new_view", "forced_in_a_minority"),
 )
-"""What the messaging layer has to deal with, whichever engine it has."""
+"""The faults that affect membership on either cluster stack."""
 SHORT_MS = (3_000, 18_000)
 """When the faults of a short seed begin and end."""
 LONG_ONE_IN = 32
@@ -138,8 +136,10 @@ ROUTINES: tuple[tuple[str, int, int], ...] = (
     ("journey", 6, 12),
     ("private_notes", 1, 3),
 )
-"""What is done to a cluster day by day: a method of `faults.Injector`, and how often at least and at most in a run.
-Each draws its times from a generator of its own: one more leaves the others where they are."""
+"""Routine operations, each as a method of `Injector` with its minimum and maximum count per run.
+
+Each kind has its own random generator, so adding a kind does not change the times of the others.
+"""
 
 COINCIDENCES: tuple[tuple[str, int, int], ...] = (
     ("restart_in_a_new_view", 0, 2),
@@ -148,7 +148,7 @@ COINCIDENCES: tuple[tuple[str, int, int], ...] = (
     ("new_dc_amid_a_fencing", 0, 2),
     ("forced_in_a_minority", 0, 2),
 )
-"""Faults that wait for the moment of another one; drawn as the ROUTINES are."""
+"""Faults that are timed to coincide with another fault, in the same format as `ROUTINES`."""
 
 HABITS = (
     ("parameters_changed", 3),
@@ -169,31 +169,31 @@ BETWEEN_TWO = (
     ("third_party_cut", 3),
     ("third_party_restarts", 3),
 )
-"""What happens to two nodes and to what stands between them."""
+"""The faults of a two-node cluster and its tiebreaker, with their weights."""
 HARMLESS = ("kill_crmd", "kill_lrmd", "kill_heartbeat", "resource_crash", "graceful_stop", "weather", "blackout")
-"""Of KINDS: what leaves a node without fencing able to stop its services in time."""
+"""The faults after which a node can still stop its services in time, so that no fencing is needed."""
 STOP_GRACE_MS = 5_000
 
 
 @dataclass(frozen=True)
 class Fault:
-    """One thing that goes wrong (or is asked for by an administrator) at a time."""
+    """A fault or administrator's request that is scheduled for a given time."""
 
     at_ms: int
     kind: str
     seed: int
-    """Of a generator of its own: which node, how long."""
+    """The seed from which the fault draws its target and duration."""
 
 
 @dataclass(frozen=True)
 class Storm:
-    """Faults that are drawn during the run, and the clients who work meanwhile."""
+    """The settings for bursts of faults that are drawn during a run, and for the concurrent clients."""
 
     kinds: tuple[str, ...]
-    """Each as often as it weighs."""
+    """The kinds of fault, each repeated according to its weight."""
     clients: int
     pause_ms: int
-    """Of a client between two writes, at most."""
+    """A client's longest pause between two writes."""
     burst: int = 8
     """The largest number of faults in one burst."""
     gaps_ms: tuple[int, ...] = (50, 300, 1_500)
@@ -213,7 +213,7 @@ class Features:
 
 @dataclass(frozen=True)
 class Scenario:
-    """Everything that a seed decides before the run."""
+    """The settings and scheduled faults of one simulation."""
 
     seed: int
     nodes: tuple[str, ...]
@@ -226,27 +226,26 @@ class Scenario:
     stop_grace_ms: int = 0
     no_quorum_policy: str = "stop"
     marks_at_ms: tuple[int, ...] = field(default=())
-    """When clients write a mark into the configuration."""
+    """The times at which clients add a marker option to the configuration."""
     large: bool = False
-    """Every document counts as large: it is examined and read outside of the event, which takes its time."""
+    """Whether every CIB is treated as large, so that it is parsed and validated in the background with a delay."""
     maintenance: bool = False
-    """One of the faults is an update of the cluster's software under running services."""
+    """Whether the run includes a software update in maintenance mode."""
     devices: str = DEVICES[0]
-    """What fences: one switch; two power supplies, of which each node has both; a fabric, which can't reboot; or the
-    nodes' own watchdogs."""
+    """The fencing method: one of `DEVICES`, or `WATCHDOGS`."""
     habits: bool = False
     routines: bool = False
     third_party: Literal["", "arbiter", "ping"] = ""
-    """What decides between two nodes."""
+    """The tiebreaker of a two-node cluster."""
     wait_for_all: bool = False
     event_us: int = 0
-    """See `Tempo`."""
+    """The CPU time that each event costs, in microseconds."""
     remotes: tuple[str, ...] = ()
     """Remote and guest nodes."""
     corosync: CorosyncConf | None = None
-    """None: the engine is heartbeat."""
+    """The Corosync settings, or None for the native stack."""
     services: tuple[str, ...] = PRIMITIVES
-    """All of them, or those of the group alone."""
+    """The primitives that the cluster runs as services."""
     faults_end_ms: int = FAULTS_END_MS
     watchdog_ms: int = 2_000
     storm: Storm | None = None
@@ -254,7 +253,7 @@ class Scenario:
 
     @property
     def is_exclusive(self) -> bool:
-        """Whether no two nodes may run a resource at once."""
+        """Whether the configuration guarantees that a resource is never active on two nodes."""
         return self.fencing or self.third_party == "arbiter"
 
     @property
@@ -276,7 +275,7 @@ class Scenario:
 
 
 def make(seed: int) -> Scenario:
-    """Decide. The same seed gives the same scenario on every machine and Python."""
+    """Return the scenario of a seed. It is the same on every machine and Python version."""
     if seed in ON_COROSYNC:
         return _on_corosync(seed)
     if seed in OF_HISTORIES:
@@ -303,7 +302,7 @@ def _of_any_size(seed: int, *, watchdogs: bool) -> Scenario:
         for _ in range(count)
     )
     fencing = rng.random() < 0.8 or watchdogs
-    # By the number, so that the other seeds (those that once failed among them) mean what they meant before.
+    # Use the seed's value instead of a random draw, so that other seeds keep their meaning.
     maintenance = seed % 8 == 3
     if maintenance:
         own = random.Random(f"maintenance {seed}")
@@ -355,7 +354,7 @@ def _of_histories(seed: int) -> Scenario:
 
 
 def _on_corosync(seed: int) -> Scenario:
-    """Most are short, with three services and little else than what the engine has to deal with, close together."""
+    """Return a Corosync scenario. Most are short, with three services and closely spaced membership faults."""
     rng = random.Random(f"corosync of {seed}")
     watchdogs = seed % 7 == 0
     conf = _corosync_conf(rng, watchdogs=watchdogs)
@@ -406,7 +405,7 @@ def draw_corosync_conf(rng: random.Random, option: str, size: int) -> CorosyncCo
 
 
 def names(count: int) -> tuple[str, ...]:
-    """Of so many nodes, in the order in which they sort."""
+    """Return `count` node names in sorted order."""
     return tuple(f"n{number:0{len(str(count))}}" for number in range(1, count + 1))
 
 
@@ -429,7 +428,7 @@ def _of_two(seed: int) -> Scenario:
 
 
 def _with_habits(seed: int, faults: tuple[Fault, ...]) -> tuple[Fault, ...]:
-    """More faults, from a generator of their own."""
+    """Add faults from `HABITS`, using a separate random generator."""
     rng = random.Random(f"habits of {seed}")
     kinds = rng.choices([kind for kind, _ in HABITS], [weight for _, weight in HABITS], k=HABITS_EACH)
     more = (Fault(rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS), kind, rng.getrandbits(32)) for kind in kinds)
@@ -450,7 +449,7 @@ def _in_order(faults: Iterable[Fault]) -> tuple[Fault, ...]:
 
 
 def configuration(scenario: Scenario) -> bytes:
-    """The cib.xml that every node finds at its first start: a group, ordered, colocated and preferring resources."""
+    """Return the initial cib.xml, with a group and with order, colocation and location constraints."""
     group = "".join(primitive(name) for name in PRIMITIVES[:3])
     others = "".join(primitive(name) for name in scenario.services[3:]) + (movable("1") if scenario.habits else "")
     others += "".join(_guest(name) for name in GUESTS if scenario.routines)
@@ -499,7 +498,7 @@ def _ties(scenario: Scenario) -> str:
 
 
 def connection(name: str) -> str:
-    """That of a remote node."""
+    """Return the XML of a remote node's connection resource."""
     return (
         f'<primitive id="{name}" class="ocf" provider="pacemaker" type="remote"><operations>'
         f'<op id="{name}-monitor" name="monitor" interval="30s"/></operations></primitive>'
@@ -507,7 +506,7 @@ def connection(name: str) -> str:
 
 
 def launcher(*, live: bool) -> str:
-    """What the guest runs in; `live`: it migrates."""
+    """Return the XML of the resource that runs the guest node. `live` enables live migration."""
     return primitive(
         LAUNCHER,
         f'<meta_attributes id="vm-meta"><nvpair id="vm-node" name="remote-node" value="{GUEST}"/>'
@@ -528,7 +527,7 @@ def _device(name: str, scenario: Scenario) -> str:
 
 
 def _topology(scenario: Scenario) -> str:
-    """Two supplies: a node is down when both are off. Its name is written as people write it."""
+    """Return fencing levels for dual power supplies. Targets are in upper case to test case-insensitive matching."""
     if len(scenario.fence_devices) < 2:
         return ""
     devices = ",".join(scenario.fence_devices)
@@ -541,7 +540,7 @@ def _topology(scenario: Scenario) -> str:
 
 
 def movable(place: str) -> str:
-    """The resource that is at a place."""
+    """Return the XML of the `MOVABLE` resource with the given `place` parameter."""
     return primitive(
         MOVABLE,
         f'<instance_attributes id="{MOVABLE}-ia"><nvpair id="{MOVABLE}-place" name="place" value="{place}"/>'
@@ -561,7 +560,7 @@ def _guest(name: str) -> str:
 
 
 def primitive(name: str, attributes: str = "", operations: str = "") -> str:
-    """One simulated resource with a recurring monitor."""
+    """Return the XML of a simulated resource with a recurring monitor."""
     return (
         f'<primitive id="{name}" class="ocf" provider="heartbeat" type="Dummy">{attributes}<operations>'
         f'<op id="{name}-monitor" name="monitor" interval="2s" timeout="3s"/>'

@@ -1,4 +1,4 @@
-"""Fence devices that take longer than a node needs to boot: the reset comes late, or the device says so late."""
+"""A fault in which the fence device acts or replies more slowly than a node boots."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ LOOK_MS = 200
 
 
 def slow_device(cluster: SimulatedCluster, rng: random.Random) -> str:
-    """A node loses its power. For a while nodes boot fast, and the device is slow to act or to answer."""
+    """Cut a node's power, then make nodes boot quickly and the fence device slow for a while."""
     machine = cluster.machines[rng.choice(cluster.scenario.nodes)]
     slow = (rng.randint(3_000, 6_000), rng.randint(6_000, 14_000))
     late = rng.random() < 0.6

@@ -1,7 +1,7 @@
-"""A cluster whose history a test plays: views, deaths, and what agents and fence devices answer, each as it is told.
+"""A simulated cluster in which a test scripts the views, crashes, agent results and fencing results.
 
-The daemons' cores and shells, the agents and the promises are those of all simulated clusters; the messaging layer is
-played, and everything takes the same short time.
+It uses the same cores, agents and invariant checks as other simulations. Only the messaging layer is replaced, and
+every step takes a fixed short time.
 """
 
 from __future__ import annotations
@@ -39,12 +39,12 @@ if TYPE_CHECKING:
 
 SETTINGS = ClusterSettings(deadtime_ms=1000)
 DEVICE = "fence"
-"""The fence device of a played cluster."""
+"""The id of the fence device in a scripted cluster."""
 _AGENT = re.compile(r"(\S+) (\S+) \[(\d+)\]")
 
 
 class Stage(SimulatedCluster):
-    """All nodes and the clock. `trace` tells what happened, for tests and for people who look at a failure."""
+    """A cluster that a test controls step by step. `trace` lists its events for assertions and debugging."""
 
     def __init__(
         self,
@@ -55,7 +55,10 @@ class Stage(SimulatedCluster):
         large: bool = False,
         remotes: tuple[str, ...] = (),
     ) -> None:
-        """`remotes`: remote nodes, which are booted like members, and guests, which are up while their resource is."""
+        """Build the cluster with all nodes off.
+
+        `remotes` names the remote nodes, which must be booted, and the guest nodes, which follow their resources.
+        """
         self.names = tuple(sorted(names))
         self.voters = self.names
         self.settings = settings
@@ -66,19 +69,19 @@ class Stage(SimulatedCluster):
         self.graphs: list[tuple[int, str, Graph]] = []
         self.violations: list[str] = []
         self.results: dict[tuple[str, str, str], tuple[int, int]] = {}
-        """(node, resource, action) -> (exit code, or -1 for what is true; milliseconds), where that is not ordinary."""
+        """Scripted (exit code, duration in ms) pairs by (node, resource, action). The code -1 keeps the real result."""
         self.goodbye_ms = 5
-        """How long a node that leaves is in the view after its controller was ready."""
+        """How long a leaving node stays in the view after its controller is ready to stop."""
         self.fence_ms = 300
         """How long the device takes to reset a node."""
         self.fence_report_ms = 0
-        """How long after the reset the device says so."""
+        """The delay between a reset and the device's reply."""
         self.fence_ok = True
         self.fence_log: list[tuple[int, str]] = []
-        """When it was asked for which node, whatever came of it."""
+        """The time and target of every fencing attempt."""
         self.quorum_of: Callable[[tuple[str, ...]], Quorum] = self._majority
         self.take_files: Callable[[str, TakeFiles], FilesTaken] | None = None
-        """What the messaging layer of a node makes of changes of its files, where it can make any."""
+        """An optional handler for requests to change a node's cluster files."""
         self.cut_messages: Callable[[str, str], bool] = lambda _sender, _to: False
         self._view_number = 0
         self._generations = dict.fromkeys(self.names, 0)
@@ -99,18 +102,18 @@ class Stage(SimulatedCluster):
         return self.world.now
 
     def at(self, delay_ms: int, action: Callable[[], None]) -> None:
-        """Do something later."""
+        """Schedule an action after a delay."""
         self.world.after(delay_ms, action)
 
     def run(self, duration_ms: int) -> None:
-        """Let time pass."""
+        """Advance the simulation by the given time."""
         end = self.world.now + duration_ms
         while self.world.step(end):
             self._look_for_violations()
         self.world.run(end)
 
     def run_until(self, condition: Callable[[], bool], limit_ms: int = 60_000) -> int:
-        """Let time pass until the condition holds; returns how long it took, or fails."""
+        """Run until a condition is true and return the elapsed time. Raises AssertionError on timeout."""
         start = self.world.now
         while not condition():
             if not self.world.step(start + limit_ms):
@@ -123,43 +126,43 @@ class Stage(SimulatedCluster):
         return self.run_until(self.is_settled, limit_ms)
 
     def is_settled(self) -> bool:
-        """Whether there is one DC that is idle, for all nodes that are in a view."""
+        """Return whether all running controllers are idle under the same DC."""
         states = [each.controller.core.cluster_state() for each in self.live() if each.controller is not None]
         return bool(states) and all(state.idle and state.dc for state in states) and len({s.dc for s in states}) == 1
 
     # -- nodes -----------------------------------------------------------------------------------------------------
 
     def live(self) -> list[SimulatedMachine]:
-        """Nodes with power."""
+        """Return the members that are powered on."""
         return [machine for machine in self.machines.values() if machine.powered]
 
     def boot(self, *names: str) -> None:
-        """Power on: executor and controller start, without a view."""
+        """Power on nodes. Their executors and controllers start without a view."""
         for name in names:
             self.all_machines[name].power_on()
 
     def power_cut(self, name: str) -> None:
-        """Everything on the node is gone in this instant."""
+        """Cut a node's power without changing any view."""
         self.log(f"{name} power cut")
         self.all_machines[name].power_off("power cut")
 
     def crash_and_view(self, name: str, detect_ms: int = 1000) -> None:
-        """Power cut; the others install a view without the node after deadtime."""
+        """Cut a node's power, and install a view without it after `detect_ms`."""
         others = self._others_in_a_view(name)
         self.power_cut(name)
         self.at(detect_ms, lambda: self.install(*self._powered(others), lost=(name,)))
 
     def stop_node(self, name: str) -> None:
-        """`heartbeat stop`."""
+        """Begin a node's clean shutdown, as `heartbeat stop` does."""
         self.messaging(name).ask_to_stop()
 
     def heartbeat_dies(self, name: str) -> None:
-        """The node's messaging layer is gone, crmd and lrmd live on."""
+        """Kill a node's heartbeat daemon, leaving crmd and lrmd running."""
         self.machines[name].wanted = False
         self.messaging(name).die("SIGKILL")
 
     def kill_controller(self, name: str, restart_ms: int | None = 200) -> None:
-        """SIGKILL of crmd; the supervisor tells the peers, and starts it again unless `restart_ms` is None."""
+        """Kill a node's controller and notify its peers. It restarts after `restart_ms`, unless that is None."""
         self.log(f"{name} crmd killed")
         self.messaging(name).restart_ms = restart_ms
         controller = self.machines[name].controller
@@ -167,62 +170,62 @@ class Stage(SimulatedCluster):
             controller.die("SIGKILL")
 
     def stall_controller(self, name: str) -> None:
-        """SIGSTOP of crmd."""
+        """Pause a node's controller."""
         controller = self.machines[name].controller
         assert controller is not None
         controller.stall()
 
     def resume_controller(self, name: str) -> None:
-        """SIGCONT: it notices how long it was, then handles what waited."""
+        """Resume a paused controller."""
         controller = self.machines[name].controller
         if controller is not None:
             controller.go_on()
 
     def lose_executor(self, name: str) -> None:
-        """lrmd dies, and its run directory with it; what is sent to it is lost until there is another one."""
+        """Kill a node's executor and erase its run directory. Requests are lost until a new executor starts."""
         machine = self.machines[name]
         assert machine.executor is not None
         machine.executor.die("SIGKILL")
         machine.disk.run = SimulatedRunDirectory()
-        machine.resources.active.pop(DEVICE, None)  # a device is known only where an executor knows it
+        machine.resources.active.pop(DEVICE, None)  # A started fence device exists only in its executor.
         self.run(0)
 
     def return_executor(self, name: str) -> None:
-        """A new lrmd starts that knows nothing."""
+        """Start a new executor after `lose_executor`."""
         self.messaging(name).start_child("lrmd")
         self.run(0)
 
     def replace_executor(self, name: str) -> None:
-        """lrmd dies, and a new one starts that knows nothing."""
+        """Replace a node's executor with one that has no saved state."""
         self.lose_executor(name)
         self.return_executor(name)
 
     def executor_alone_hears_of_view(self, name: str, number: int) -> None:
-        """From now on it refuses what is ordered in an earlier one."""
+        """Report a view to the executor only, so that it rejects requests from earlier views."""
         executor = self.machines[name].executor
         assert executor is not None
         executor.dispatch(ViewChanged(ViewState(number, self.messaging(name).generation)))
 
     def process_dies(self, node: str, resource: str) -> None:
-        """A resource stops by itself."""
+        """Crash a resource on a node."""
         self.all_machines[node].resources.crash(resource)
 
     def set_clock(self, name: str, *, ahead_ms: int) -> None:
-        """The wall clock of a node is set."""
+        """Set the offset of a node's wall clock."""
         self.machines[name].set_clock(ahead_ms)
 
     def give(self, name: str, event: Event) -> None:
-        """Something happens to the controller of a node."""
+        """Deliver an event to a node's controller."""
         controller = self.machines[name].controller
         if controller is not None:
             controller.take(event)
 
     def ask(self, name: str, request: ClientRequest, client: int = 1) -> None:
-        """A tool asks the controller of a node."""
+        """Send a client request to a node's controller."""
         self.give(name, ClientAsked(client, request))
 
     def cut_links(self, remote: str, *members: str) -> None:
-        """Nothing passes between a remote machine and these members, or all, until `network.heal()`."""
+        """Disconnect a remote node from the given members, or from all, until `network.heal()` is called."""
         self.log(f"{remote} is cut off from {','.join(members or self.names)}")
         for member in members or self.names:
             self.network.cut(member, remote)
@@ -231,7 +234,7 @@ class Stage(SimulatedCluster):
     # -- views -----------------------------------------------------------------------------------------------------
 
     def install(self, *names: str, lost: tuple[str, ...] = (), left: tuple[str, ...] = ()) -> None:
-        """The messaging layer installs a view at all its members, within a few milliseconds."""
+        """Install a new view on the named members within a few milliseconds."""
         if not names:
             return
         self._view_number += 1
@@ -248,22 +251,22 @@ class Stage(SimulatedCluster):
             self.at(self.chance.randint(0, 2), lambda name=name: install(name))  # type: ignore[misc]
 
     def lose_view(self, name: str) -> None:
-        """The node finds that it is in no view."""
+        """Make a node lose its view."""
         self.messaging(name).lose_view()
 
     def messaging(self, name: str) -> PlayedMessaging:
-        """The messaging layer of a node that runs."""
+        """Return the scripted messaging layer of a running node."""
         process = self.machines[name].messaging
         assert isinstance(process, PlayedMessaging)
         return process
 
     def next_generation(self, name: str) -> int:
-        """A node begins another life."""
+        """Allocate the generation for a node's next incarnation."""
         self._generations[name] += 1
         return self._generations[name]
 
     def transmit(self, sender: str, to: tuple[str, ...], message: Transmit) -> None:
-        """A controller's message is on its way."""
+        """Send a controller's message to its recipients."""
 
         def arrive(name: str) -> None:
             if self.machines[name].messaging is not None:
@@ -274,7 +277,7 @@ class Stage(SimulatedCluster):
                 self.at(MESSAGE_MS, lambda name=name: arrive(name))  # type: ignore[misc]
 
     def tell_peers(self, name: str, state: PeerState) -> None:
-        """Heartbeats carry the state of a node's crmd to the others."""
+        """Report the state of a node's controller to the other nodes."""
 
         def hear(other: str) -> None:
             if self.machines[other].messaging is not None:
@@ -285,16 +288,16 @@ class Stage(SimulatedCluster):
                 self.at(MESSAGE_MS, lambda other=other: hear(other))  # type: ignore[misc]
 
     def peer_state(self, name: str) -> PeerState:
-        """What heartbeats say of a node's crmd."""
+        """Return the state of a node's controller as its peers see it."""
         return "up" if self.machines[name].controller is not None else "restarting"
 
     def votes(self, name: str, nodes: tuple[str, ...]) -> None:
-        """A controller says who has a vote."""
+        """Apply the voter list that a controller has sent."""
         self.log(f"{name} votes {','.join(nodes)}")
         self.voters = nodes
 
     def leaves(self, name: str, leave: tuple[str, ...]) -> None:
-        """A controller is ready to leave: soon the node is off, and the others have a view without it."""
+        """Complete a node's shutdown: power it off shortly and install a view without it."""
         self.log(f"{name} leaves; active {sorted(self.machines[name].resources.active)}")
         others = self._others_in_a_view(name)
 
@@ -323,17 +326,17 @@ class Stage(SimulatedCluster):
         quorate = 2 * votes > len(self.voters)
         return Quorum(quorate, "majority" if quorate else "none", votes, len(self.voters), config_writes=quorate)
 
-    # -- what a played cluster does otherwise ------------------------------------------------------------------------
+    # Differences from a random simulation
 
     def make_messaging(self, machine: SimulatedMachine) -> PlayedMessaging:
-        """Nothing is agreed on."""
+        """Create a scripted messaging layer for a machine."""
         return PlayedMessaging(machine, self)
 
     def boot_later(self, machine: SimulatedMachine, delay_ms: int) -> None:
-        """Nodes come back when they are booted."""
+        """Do nothing, because only the test boots nodes."""
 
     def fault_of(self, node: str, operation: Operation) -> AgentFault | None:
-        """As `results` has it."""
+        """Return the outcome that `results` prescribes for an operation, if any."""
         code, lasts_ms = self.results.get((node, operation.resource, operation.action), (0, 0))
         if not lasts_ms:
             return None
@@ -341,65 +344,65 @@ class Stage(SimulatedCluster):
         return AgentFault(kind, 1, code, lasts_ms=lasts_ms)
 
     def answered(self, node: str, client: int, reply: ClientReply) -> None:
-        """Keep it."""
+        """Record a reply to a client in `answers`."""
         self.answers.append((node, client, reply))
 
     def decided(self, node: str, answer: Scheduled) -> None:
-        """Keep it, and trace what is to be done."""
+        """Record a transition graph in `graphs` and trace its actions."""
         self.graphs.append((self.world.now, node, answer.graph))
         actions = [action for synapse in answer.graph.synapses for action in synapse.actions]
         keys = [f"{each.task_key}@{each.node_name}" for each in actions if each.kind != "pseudo_event"]
         self.log(f"{node} schedule {answer.request}: {' '.join(keys)}")
 
     def noted(self, process: SimulatedProcess, note: Note) -> None:
-        """Keep it, and trace what people would see."""
+        """Record a log event in `notes`, and trace it if it would appear in the log of crmd or remoted."""
         name = process.machine.name if process.name == "crmd" else str(process)
         self.notes.append((self.world.now, name, note))
         if note.level != "debug" and process.name in ("crmd", "remoted"):
             self.log(f"{name} {note.level} {note.event}: {note.text}")
 
-    # -- looking ---------------------------------------------------------------------------------------------------
+    # Inspection
 
     def controller(self, name: str) -> Controller:
-        """The core of a node's crmd."""
+        """Return the core of a node's crmd."""
         process = self.machines[name].controller
         assert process is not None
         return process.core
 
     def executor(self, name: str) -> Executor:
-        """The core of a node's lrmd."""
+        """Return the core of a node's lrmd."""
         process = self.all_machines[name].executor
         assert process is not None
         return process.core
 
     def state(self, name: str) -> ClusterState:
-        """What the controller of a node says."""
+        """Return the cluster state according to a node's controller."""
         return self.controller(name).cluster_state()
 
     def acting_dc(self) -> str:
-        """The one acting DC; fails if there is none or more."""
+        """Return the name of the DC, asserting that there is exactly one."""
         found = [each.name for each in self.live() if each.controller is not None and each.controller.is_dc()]
         assert len(found) == 1, f"acting DCs: {found}"
         return found[0]
 
     def where(self, resource: str) -> list[str]:
-        """The nodes on which a resource is active in truth."""
+        """Return the nodes on which a resource is really active."""
         return [machine.name for machine in self.all_machines.values() if resource in machine.resources.active]
 
     def told(self, event: str) -> list[str]:
-        """What cores said about an event, with their nodes."""
+        """Return the log messages for an event name, each prefixed with its node."""
         return [f"{name}: {note.text}" for _, name, note in self.notes if note.event == event]
 
     def started(self, resource: str) -> int:
-        """How often a resource was started."""
+        """Return the number of times that a resource was started."""
         return sum(f" agent start {resource} " in line for line in self.trace)
 
     def log(self, text: str) -> None:
-        """Add to the trace."""
+        """Append a line to the trace."""
         self.trace.append(f"{self.world.now:7} {text}")
 
     def _look_for_violations(self) -> None:
-        """Promise 1 counts here without fencing, too. A fence device is no process; several nodes may know it."""
+        """Record resources that are active on several nodes, even without fencing. The fence device is exempt."""
         for resource in {name for each in self.all_machines.values() for name in each.resources.active} - {DEVICE}:
             nodes = self.where(resource)
             text = f"{resource} is active on {', '.join(nodes)}"
@@ -423,7 +426,7 @@ class _Told(World):
 
 
 class _PlayedPower(Power):
-    """A device that does what the stage says, after exactly the time that it says."""
+    """A fence device whose result and timing the test controls."""
 
     def __init__(self, stage: Stage) -> None:
         super().__init__(stage)
@@ -444,7 +447,7 @@ class _PlayedPower(Power):
             self._stage.fence_log.append((self._stage.now, target))
             self.failures_left = 0 if self._stage.fence_ok else 1
         if target not in self._stage.all_machines and self._stage.fence_ok:
-            done(0, "")  # a node that is configured, and has no part in what is played, is off
+            done(0, "")  # A configured node that is not simulated is treated as off.
         else:
             super()._perform(asking, device, action, target, done)
 

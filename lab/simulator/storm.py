@@ -1,6 +1,6 @@
-"""One burst of faults after the other, each as soon as the cluster has got over the last.
+"""Runs a fault storm: a series of bursts of faults, each starting when the cluster has recovered from the last.
 
-Faults that come faster meet a cluster that is down anyway, and idle time between them costs without showing anything.
+Faster bursts would hit a cluster that is already down, and idle time between them would test nothing.
 """
 
 from __future__ import annotations
@@ -27,13 +27,13 @@ LOOK_MS = 100
 RECOVERY_MS = 12_000
 """The next burst waits no longer than this."""
 DEVICE_MS = 20_000
-"""So long a fence device stays slow."""
+"""How long a fence device stays slow."""
 NO_FAULTS = ("graceful_stop", "owner_stops", "remote_stops", "request")
-"""What administrators do in between; it is not counted."""
+"""The administrators' actions, which are not counted as faults."""
 
 
 class StormCluster(SimulatedCluster):
-    """Made from a scenario that has a storm."""
+    """A simulated cluster that suffers bursts of faults while clients write and read its CIB."""
 
     def __init__(self, world: World, scenario: Scenario, content: bytes = b"") -> None:
         super().__init__(world, scenario, with_the_list(content or configuration(scenario)))
@@ -45,7 +45,7 @@ class StormCluster(SimulatedCluster):
         self._messages = PeerMessages()
 
     def start(self) -> None:
-        """The first burst comes when the services run."""
+        """Start the cluster, and begin the storm once its services are running."""
         self.power_on()
         self.begin_storm(BEGIN_MS)
 
@@ -54,28 +54,28 @@ class StormCluster(SimulatedCluster):
         super().start()
 
     def begin_storm(self, delay_ms: int) -> None:
-        """Start the clients, and after the delay the bursts."""
+        """Start the clients, and schedule the first burst after a delay."""
         self._histories.start()
         self.world.after(delay_ms, partial(self._await_recovery, RECOVERY_MS))
 
     def make_messaging(self, machine: SimulatedMachine) -> SimulatedSupervisor:
-        """One that notes what is covered."""
+        """Create a messaging daemon that records coverage."""
         return CountingMessaging(machine, self._messages)
 
     def noted(self, process: SimulatedProcess, note: Note) -> None:
-        """Each kind of note stands for a way through a core."""
+        """Count each log event as a measure of code coverage."""
         self.world.reached[f"note {note.event}"] += 1
         if note.event == "cib.diverged":
             self._histories.kept_aside[process.machine.name] += 1
 
     def heal(self) -> None:
-        """What has not hit by now never does."""
+        """Count the faults that have taken effect, then repair all faults."""
         self.hits.look()
         self.hits.forget()
         super().heal()
 
     def conclude(self) -> None:
-        """The cluster is at rest for good. Raises `InvariantBroken`."""
+        """Check the clients' history after the cluster has converged. Raises `InvariantBroken`."""
         self._histories.judge()
         self.world.reached.update(self._messages.lost())
 
@@ -94,7 +94,7 @@ class StormCluster(SimulatedCluster):
         self._strike(self._rng.randint(1, self._storm.burst))
 
     def _serves(self) -> bool:
-        """Whether a DC with quorum is there and every service runs."""
+        """Return whether a DC has quorum and every service is running."""
         states = (each.controller_state() for each in self.machines.values())
         if not any(state is not None and state.quorate and state.dc == state.node for state in states):
             return False
@@ -127,7 +127,7 @@ class StormCluster(SimulatedCluster):
         self.inflict(rng.choice(self._storm.kinds))
         if left > 1:
             self.world.after(rng.randint(0, rng.choice(self._storm.gaps_ms)), partial(self._strike, left - 1))
-        else:  # the time to notice it
+        else:  # Give the cluster time to detect the last fault.
             self.world.after(
                 rng.randint(200, 2 * self.scenario.deadtime_ms), partial(self._await_recovery, RECOVERY_MS)
             )

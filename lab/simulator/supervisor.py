@@ -1,4 +1,4 @@
-"""The messaging layer as the parent of a node's other daemons: it starts them and talks to them."""
+"""Simulates how heartbeat and remoted start their child daemons and communicate with them."""
 
 from __future__ import annotations
 
@@ -24,23 +24,23 @@ TAKES_THE_LOCK_MS = (10, 100)
 
 
 class SimulatedSupervisor(SimulatedProcess):
-    """Base of what stands for heartbeat. Subclasses decide, in `dispatch`, about what their children do and say."""
+    """The base class of simulated parent daemons. Subclasses handle their children's events in `dispatch`."""
 
     name = "heartbeat"
 
     def __init__(self, machine: SimulatedMachine) -> None:
         super().__init__(machine)
         self.children: set[int] = set()
-        """Processes that this one started."""
+        """The pids of the processes that this supervisor started."""
         self._sockets: dict[str, SimulatedSocket] = {}
         self._waiting: list[str] = []
 
     def boot(self) -> None:
-        """The process begins."""
+        """Start the daemon."""
         raise NotImplementedError
 
     def start_child(self, kind: str) -> None:
-        """Start lrmd or crmd, as soon as no other one of the machine holds the lock."""
+        """Start lrmd or crmd as soon as no previous instance holds its lock."""
         child = self.machine.spawn(kind)
         if child is None:
             self._waiting.append(kind)
@@ -49,7 +49,7 @@ class SimulatedSupervisor(SimulatedProcess):
         self.post(ProcessStarted(kind, child.pid), 1)  # type: ignore[arg-type]
 
     def attached(self, child: ControllerProcess | ExecutorProcess) -> None:
-        """A child connected and said Attach."""
+        """Accept a child's connection."""
         connection = self.machine.connect(self, child)
         self._sockets[child.name] = connection
         connection.handlers[self] = _FromChild(self, child)
@@ -57,7 +57,7 @@ class SimulatedSupervisor(SimulatedProcess):
         self.post(ChildAttached(child.name, child.pid))  # type: ignore[arg-type]
 
     def child_died(self, child: SimulatedProcess, reason: str) -> None:
-        """The kernel tells the parent; a process that waited for the lock may start."""
+        """Handle a process's exit, and start any child that was waiting for its lock."""
         if child.pid in self.children:
             self.post(ProcessExited(child.name, child.pid, reason), 1)  # type: ignore[arg-type]
         if child.name in self._waiting:

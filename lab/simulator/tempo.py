@@ -1,4 +1,4 @@
-"""How long things take in the simulator, each between two bounds in milliseconds."""
+"""The ranges of simulated delays, in milliseconds."""
 
 from __future__ import annotations
 
@@ -9,33 +9,33 @@ Range = tuple[int, int]
 
 @dataclass
 class Tempo:
-    """What it is by default is as unsteady as real machines are; a test that plays a history makes it steady."""
+    """The minimum and maximum duration of each simulated activity. The defaults vary as on real machines."""
 
     boot: Range = (10, 100)
-    """Of the messaging layer."""
+    """The startup time of the heartbeat daemon."""
     executor_start: Range = (20, 150)
     controller_start: Range = (50, 300)
     socket: Range = (0, 2)
-    """Between two processes of a node."""
+    """The latency between two processes on a node."""
     link: Range = (0, 3)
-    """Between a member and a remote machine."""
+    """The latency between a member and a remote node."""
     fsync: Range = (1, 60)
-    """Of the controller's store."""
+    """The time to write the CIB to disk."""
     schedule: Range = (5, 80)
     apart: Range = (1, 1500)
-    """Work of the controller outside of its event loop."""
+    """The duration of a controller's background job."""
     agents: dict[str, Range] = field(
         default_factory=lambda: {"monitor": (5, 60), "start": (20, 800), "stop": (20, 800), "migrate_to": (300, 2500)}
     )
-    """By action."""
+    """The duration of each agent action."""
     other_agents: Range = (5, 50)
     signal: Range = (0, 20)
-    """Until an agent that is killed has ended."""
+    """The time that a killed agent takes to exit."""
     event_us: int = 0
-    """What each event costs the one processor of a machine, in microseconds."""
+    """The time that each event occupies a machine's single CPU, in microseconds."""
 
 
 def steady() -> Tempo:
-    """Everything takes the same short time whenever it is done."""
+    """Return fixed, short delays for scripted tests."""
     none = (0, 0)
     return Tempo(none, none, none, none, (1, 1), (2, 2), (3, 3), (4, 4), {}, (10, 10), none)

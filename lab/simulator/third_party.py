@@ -1,4 +1,4 @@
-"""What stands between two simulated nodes: an arbiter with its disk, and an address that answers."""
+"""The simulated tiebreakers of a two-node cluster: an arbiter and a ping address."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ if TYPE_CHECKING:
     from lab.simulator.cluster import SimulatedCluster
 
 ARBITER, ROUTER = "arbiter", "router"
-"""Their places in the network."""
+"""The tiebreakers' names in the simulated network."""
 FSYNC_MS = (1, 40)
 PING_MS = 200
 
 
 class ArbiterMachine:
-    """The arbiter's daemon over the real core: one question after the other, the disk before the answer."""
+    """A simulated arbiter daemon with the real core. It serves requests in order and stores votes before replying."""
 
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
@@ -34,18 +34,18 @@ class ArbiterMachine:
         self._busy = False
 
     def start(self) -> None:
-        """With what was synced."""
+        """Start the arbiter with the votes that are on its disk."""
         self._life += 1
         self._core = Arbiter(Member(ARBITER, self._life), self._disk, self._cluster.world.now)
         self._waiting.clear()
         self._busy = False
 
     def stop(self) -> None:
-        """It loses its power."""
+        """Cut the arbiter's power."""
         self._core = None
 
     def asked(self, name: str, question: Ask) -> None:
-        """A question arrives."""
+        """Queue a node's request for the vote."""
         if self._core is not None:
             self._waiting.append((name, question))
             self._work()
@@ -73,14 +73,14 @@ class ArbiterMachine:
 
 
 class Router:
-    """An address of `ping`."""
+    """A simulated host that answers pings."""
 
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
         self.answers = True
 
     def ping(self, name: str, answered: Callable[[Milliseconds], None]) -> None:
-        """A node asks; the answer takes the way back."""
+        """Ping the router from a node, and call `answered` with the send time if the reply arrives."""
         network, asked_at = self._cluster.network, self._cluster.world.now
 
         def arrive() -> None:

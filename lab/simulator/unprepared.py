@@ -1,6 +1,6 @@
-"""Cores that take the world outside for tidier than it is: each was released like that, and met its match in use.
+"""Deliberate defects in the handling of unusual agents, fence devices and configuration changes.
 
-Only seeds with habits can catch them (`Scenario.habits`).
+Only seeds with `Scenario.habits` can detect them.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from stonith.metadata import FenceAgentMetadata
 
 
 def what_was_cut_off_is_let_in_again() -> AbstractContextManager[None]:
-    """A device without reboot is switched off and then on, though its `on` is unfencing."""
+    """Emulate a reboot with `off` and `on`, even for a fabric device whose `on` unfences the node."""
 
     def sequence(
         devices: list[Device], action: str, _metadata: Mapping[str, FenceAgentMetadata]
@@ -36,12 +36,12 @@ def what_was_cut_off_is_let_in_again() -> AbstractContextManager[None]:
 
 
 def levels_know_nodes_by_exact_case() -> AbstractContextManager[None]:
-    """A level that writes a node in capitals is not found, and one power supply of two is enough."""
+    """Match fencing levels case-sensitively, so that only one of two power supplies is switched off."""
     return replaced((stonith.topology, "is_same_node", lambda one, other: one == other))
 
 
 def stops_speak_to_what_is_configured_now() -> AbstractContextManager[None]:
-    """A stop gets today's parameters, or none where the resource was deleted."""
+    """Stop a resource with its current parameters instead of those with which it was started."""
 
     def first_step(_operation: Operation, _started: AsStarted | None) -> ExecutionStep:
         return ExecutionStep.ORDERED
@@ -50,7 +50,7 @@ def stops_speak_to_what_is_configured_now() -> AbstractContextManager[None]:
 
 
 def an_odd_exit_code_is_no_result() -> AbstractContextManager[None]:
-    """What an agent says by a code that means "unknown" inside is taken for a lost result."""
+    """Treat an agent's exit code as a lost result if it equals the internal code for "unknown"."""
     real = lrmd.results.outcome_of
 
     def outcome_of(event: AgentExited | AgentNotRun, run: ProcessRun) -> ExecutionOutcome:
@@ -62,7 +62,7 @@ def an_odd_exit_code_is_no_result() -> AbstractContextManager[None]:
 
 
 def stops_look_at_their_own_mount_alone() -> AbstractContextManager[None]:
-    """An agent says that a resource is stopped while something else still holds it."""
+    """Make agents report a successful stop while the resource is still in use."""
     return replaced((SimulatedResources, "_sees_what_holds", lambda _resources, _resource: False))
 
 

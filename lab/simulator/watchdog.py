@@ -1,4 +1,4 @@
-"""The watchdog of a simulated node: it resets the machine when nobody has fed it for its time, also a paused one."""
+"""A simulated hardware watchdog, which resets its machine unless it is fed in time, even during a pause."""
 
 from __future__ import annotations
 
@@ -8,22 +8,22 @@ if TYPE_CHECKING:
     from lab.simulator.machine import SimulatedMachine
 
 LATE_MS = (0, 200)
-"""How much later than its time a device may strike."""
+"""How long after its timeout the watchdog may fire."""
 
 
 class SimulatedWatchdog:
-    """Armed by the first food."""
+    """A watchdog device that is armed when it is first fed."""
 
     def __init__(self, machine: SimulatedMachine) -> None:
         self._machine = machine
         self._food = 0
-        """Counts what it was given."""
+        """The number of times that the watchdog has been fed."""
         self._armed = False
         self.promised = False
-        """The others count on the reset, and no process of this boot may put it off for one that has died."""
+        """Whether peers rely on the reset. If so, a restarted daemon must not feed the watchdog."""
 
     def feed(self) -> None:
-        """Put the reset off."""
+        """Arm the watchdog and restart its timeout."""
         self._food += 1
         self._armed = True
         food, world = self._food, self._machine.world
@@ -31,7 +31,7 @@ class SimulatedWatchdog:
         world.after(time_ms + world.delay(*LATE_MS), lambda: self._strike(food))
 
     def disarm(self) -> None:
-        """The node has left in good order, or has no power."""
+        """Disarm the watchdog after a clean shutdown or a power cut."""
         self._armed = self.promised = False
 
     def _strike(self, food: int) -> None:

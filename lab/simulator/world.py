@@ -1,4 +1,4 @@
-"""Virtual time, the queue of what happens next, chance, and the trace of what happened."""
+"""The simulation's virtual clock, event queue, random generator and trace."""
 
 import heapq
 import random
@@ -9,14 +9,14 @@ from hashlib import blake2b
 from ipc.units import Milliseconds
 
 BOOT_OFFSET_MS = 1_700_000_000_000
-"""Wall clock minus virtual time, before clocks are set wrong."""
+"""The offset of a correct wall clock from virtual time."""
 
 
 class World:
-    """The queue is ordered by (time, number of the entry), so that a seed replays exactly."""
+    """A deterministic event loop. Events run in order of time and then of insertion, so a seed replays exactly."""
 
     def __init__(self, seed: int, *, verbose: bool = False) -> None:
-        """`verbose` keeps the trace's lines; its digest is always kept."""
+        """With `verbose`, keep the trace's lines in addition to its digest."""
         self.seed = seed
         self.now = Milliseconds(0)
         self.rng = random.Random(seed)
@@ -29,18 +29,18 @@ class World:
         self.lines: list[str] = []
 
     def after(self, delay_ms: int, action: Callable[[], object]) -> None:
-        """Do it `delay_ms` from now (after everything that was queued earlier for the same time)."""
+        """Schedule an action after a delay, following any actions that are already queued for that time."""
         self._entries += 1
         heapq.heappush(self._queue, (self.now + max(0, delay_ms), self._entries, action))
 
     def run(self, until: int) -> None:
-        """Let virtual time pass up to `until`."""
+        """Run all events up to the time `until`."""
         while self.step(until):
             pass
         self.now = Milliseconds(until)
 
     def step(self, until: int) -> bool:
-        """Do the next thing, if there is one up to `until`."""
+        """Run the next event if it is due by `until`, and return whether there was one."""
         if not self._queue or self._queue[0][0] > until:
             return False
         at, _, action = heapq.heappop(self._queue)
@@ -50,20 +50,20 @@ class World:
         return True
 
     def delay(self, low_ms: int, high_ms: int) -> int:
-        """A random delay between the bounds, both included; small ones are more common."""
+        """Draw a delay between the bounds, favouring short delays."""
         return low_ms + int((high_ms - low_ms) * self.rng.random() ** 3)
 
     def chance(self, probability: float) -> bool:
-        """True with this probability."""
+        """Return True with the given probability."""
         return self.rng.random() < probability
 
     def trace(self, who: str, what: str) -> None:
-        """One line of the trace: goes into the digest, and is kept when verbose."""
+        """Add a line to the trace."""
         line = f"{self.now / 1000:10.3f} {who:12} {what}"
         self._digest.update(line.encode())
         if self._verbose:
             self.lines.append(line)
 
     def digest(self) -> str:
-        """Of everything that was traced so far."""
+        """Return the digest of the trace so far."""
         return self._digest.hexdigest()

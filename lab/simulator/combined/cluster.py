@@ -130,7 +130,7 @@ class CombinedCluster(StormCluster):
                 self.invariants.rest.fail(6, f"{name} on {node} is not monitored after: {after}")
 
     def answered(self, _node: str, _client: int, reply: ClientReply) -> None:
-        """Keep refusals: a request that was refused has tested nothing."""
+        """Record rejected requests, because a rejected request tests nothing."""
         if isinstance(reply, Failed):
             self._refusals.append(reply.text)
         super().answered(_node, _client, reply)
@@ -193,7 +193,7 @@ class CombinedCluster(StormCluster):
                 return True
         return False
 
-    # -- what runs, and what should --------------------------------------------------------------------------------
+    # Actual and expected instances
 
     def instances(self) -> list[Instance]:
         """Return every active resource and promoted role, with its machine."""

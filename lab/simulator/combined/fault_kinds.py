@@ -1,4 +1,4 @@
-"""The faults and requests that apply to a scenario. A kind appears in a list as often as it weighs."""
+"""Lists the faults and requests that apply to a scenario. Each kind is repeated according to its weight."""
 
 from __future__ import annotations
 
@@ -18,12 +18,18 @@ _OF_INSTANCES = ("instance_crashes", "instance_operation_fails", "instance_host_
 
 
 def may_stall_members(scenario: Scenario) -> bool:
-    """An arbiter without fencing protects only as long as each node can stop its services within stop-grace."""
+    """Return whether members may be stalled.
+
+    An arbiter without fencing is safe only if each node can stop its services within stop-grace.
+    """
     return scenario.fencing or scenario.third_party != "arbiter"
 
 
 def may_cut_links(scenario: Scenario) -> bool:
-    """A lease does not protect a remote node if two partitions may both run services."""
+    """Return whether links to remote nodes may be cut.
+
+    A lease does not protect a remote node if two partitions may both run services.
+    """
     return scenario.fencing or (scenario.no_quorum_policy == "stop" and len(scenario.nodes) > 2)
 
 

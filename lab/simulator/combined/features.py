@@ -34,9 +34,9 @@ CHOICES: dict[str, dict[str, int]] = {
 """The values of each feature, with their weights."""
 
 SPARSE = Storm((), clients=1, pause_ms=30_000)
-"""Most nodes survive a burst, and take services over."""
+"""A storm with short bursts, which leave most nodes available for failover."""
 DENSE = Storm((), clients=1, pause_ms=60_000, burst=80, gaps_ms=(20, 100, 400))
-"""A burst strikes most nodes, during each other's recovery."""
+"""A storm with long bursts, which hit most nodes while others are still recovering."""
 
 
 def draw(seed: int) -> dict[str, str]:

@@ -17,18 +17,18 @@ if TYPE_CHECKING:
 
 
 class InstanceFaults:
-    """Picks its victims among the instances that are active."""
+    """Injects faults into randomly chosen active clone instances and containers."""
 
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
 
     def instance_crashes(self, rng: random.Random) -> str:
-        """A clone instance, a container, or the service in a container dies."""
+        """Crash a clone instance, a container, or the service in a container."""
         host, name = self._victim(rng)
         return f"{name} on {host.name}" if host.resources.crash(name) else "(none runs)"
 
     def instance_operation_fails(self, rng: random.Random) -> str:
-        """The next operation of one kind fails, hangs or is slow."""
+        """Make one of an instance's next operations fail, hang or run slowly."""
         host, name = self._victim(rng)
         action = rng.choice(("start", "stop", "promote", "demote", "monitor"))
         kind = rng.choice(("fail", "hang", "slow"))
@@ -38,7 +38,7 @@ class InstanceFaults:
         return f"{name} {action} on {host.name}: {kind}"
 
     def instance_host_fails(self, rng: random.Random) -> str:
-        """The host of an instance loses its executor, its controller or its power."""
+        """Kill the executor or controller on an instance's host, or cut the host's power."""
         host, name = self._victim(rng)
         if (process := rng.choice((host.executor, host.controller, None))) is not None:
             process.die("SIGKILL")

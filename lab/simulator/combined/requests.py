@@ -1,6 +1,6 @@
-"""What administrators do, and which instances each request may interrupt.
+"""Administrators' requests in combined seeds, and the instances that each request may interrupt.
 
-The permitted interruptions are derived from the request and from what really runs, never from the scheduler.
+The permitted interruptions are derived from the request and the real resource state, never from the scheduler.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ SPARES_REMOTE_NODES = 18
 
 @dataclass(frozen=True)
 class Procedure:
-    """A request, with the commands that undo it where the cluster could not otherwise run everything."""
+    """An administrator's request, including any steps that undo it so that all resources can run again."""
 
     text: str
     steps: Sequence[Step]
@@ -59,7 +59,7 @@ class Requests:
         self._live = (MIGRANT, LAUNCHER) if self._features.migration else ()
 
     def kinds(self) -> list[str]:
-        """Return the kinds that apply, each as often as it weighs."""
+        """Return the applicable kinds of request, each repeated according to its weight."""
         kinds = ["cleanup", "refresh", "reload", "move", "standby", "restart_in_maintenance"]
         kinds += ["change", "rename", "delete"] if layout.current_id(self._cib, MOVABLE) else ["create"]
         kinds += ["fence"] * self._scenario.fencing + ["move_connection"] * bool(self._scenario.remotes)

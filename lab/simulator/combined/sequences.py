@@ -28,13 +28,13 @@ ISOLATION_MS = 55_000
 
 
 class Sequences:
-    """Each kind is a method, as in `faults.Injector`."""
+    """Injects multi-step fault sequences. Each public method is one kind of sequence."""
 
     def __init__(self, cluster: CombinedCluster) -> None:
         self._cluster, self._world, self._scenario = cluster, cluster.world, cluster.scenario
 
     def disturbed_migration(self, rng: random.Random) -> str:
-        """Migrate a virtual machine or a guest node, with up to five mishaps."""
+        """Migrate a virtual machine or a guest node while injecting several faults."""
         cluster, scenario = self._cluster, self._scenario
         name = LAUNCHER if GUEST in scenario.remotes and rng.random() < 0.3 else layout.MIGRANT
         hosts = [

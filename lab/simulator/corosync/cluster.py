@@ -1,4 +1,4 @@
-"""A simulated cluster whose machines run Corosync, and what goes wrong only there."""
+"""A simulated cluster on the Corosync stack, and the faults that are specific to Corosync."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class CorosyncCluster(SimulatedCluster):
-    """Made from a scenario that has a corosync.conf."""
+    """A simulated cluster whose machines run Corosync."""
 
     shell = GroupProcess
 
@@ -38,29 +38,29 @@ class CorosyncCluster(SimulatedCluster):
 
     @property
     def third_party(self) -> str:
-        """The place of the quorum device."""
+        """The network name of the quorum device."""
         return ARBITER
 
     def make_messaging(self, machine: SimulatedMachine) -> GroupProcess:
-        """Its start sees to it that Corosync runs."""
+        """Create a machine's messaging daemon, starting Corosync first if necessary."""
         if not isinstance(machine.corosync, CorosyncProcess):
             machine.corosync = CorosyncProcess(machine, self)
         return self.shell(machine, self, machine.corosync)
 
     def heal(self) -> None:
-        """Ghosts that are there stay."""
+        """Repair all faults. Stale group members are not removed."""
         super().heal()
         self.totem.is_hasty, self.totem.ghosts_due = False, 0
         for corosync in self.totem.running.values():
             corosync.refuses_until, corosync.group.blames_itself = 0, False
 
     def unsettled(self) -> str:
-        """All have to stay in one view."""
+        """Return the reason why the cluster has not converged on one stable view, or an empty string."""
         return super().unsettled() or self.group_watch.unsettled()
 
 
 class CorosyncInjector(Injector):
-    """The faults of `scenario.OF_COROSYNC`, beside all others."""
+    """Injects the Corosync faults in `scenario.OF_COROSYNC` as well as the general faults."""
 
     def __init__(self, cluster: CorosyncCluster) -> None:
         super().__init__(cluster)
@@ -68,14 +68,17 @@ class CorosyncInjector(Injector):
         self._conf = cluster.conf
 
     def kill_corosync(self, rng: random.Random) -> str:
-        """SIGKILL to Corosync alone."""
+        """Kill Corosync on one node."""
         machine = self._machine(rng)
         if machine.corosync is not None:
             machine.corosync.die("SIGKILL")
         return machine.name
 
     def corosync_stalls(self, rng: random.Random) -> str:
-        """Corosync alone does not run. The daemon finds that out, or is told afterwards that it has left."""
+        """Stall Corosync on one node.
+
+        The daemon either detects the stall or is later notified that it left the group.
+        """
         machine = self._machine(rng)
         duration, blames_itself = rng.randint(100, 8 * self._conf.token_ms), rng.random() < 0.4
         if (corosync := self._totem.running.get(machine.name)) is not None and duration > self._conf.token_ms:
@@ -86,23 +89,23 @@ class CorosyncInjector(Injector):
         return self._stall(machine, machine.corosync, duration)
 
     def pause_near_token(self, rng: random.Random) -> str:
-        """A machine stands still for about as long as the others wait for it."""
+        """Pause a machine for about the token timeout."""
         return self._pause(rng, self._conf.token_ms * 3 // 4, self._cluster.scenario.deadtime_ms * 5 // 4)
 
     def token_lost(self, rng: random.Random) -> str:
-        """A ring is formed anew with the same members."""
+        """Lose the token, so that the ring re-forms with the same members."""
         name = self._machine(rng).name
         if (corosync := self._totem.running.get(name)) is not None:
             self._totem.lose_ring(corosync)
         return name
 
     def ghost(self, rng: random.Random) -> str:
-        """The next ring has a member of the group that is not there, and never leaves."""
+        """Cause a new ring whose process group lists a stale member that never leaves."""
         self._totem.ghosts_due += 1
         return rng.choice((self.token_lost, self.power_cut, self.kill_corosync))(rng)
 
     def hasty_rings(self, rng: random.Random) -> str:
-        """For a while rings are given up before all have heard of them, and a node is cut off meanwhile."""
+        """Partition the network briefly while new rings are often abandoned before all members install them."""
 
         def calm() -> None:
             self._totem.is_hasty = False
@@ -112,7 +115,7 @@ class CorosyncInjector(Injector):
         return self.short_split(rng)
 
     def short_split(self, rng: random.Random) -> str:
-        """Two parts, for about as long as it takes to form their rings."""
+        """Partition the network for about as long as each side needs to form a ring."""
         nodes = self._cluster.scenario.nodes
         side = set(rng.sample(nodes, rng.randint(1, len(nodes) // 2)))
         duration = rng.randint(self._conf.token_ms // 2, self._cluster.scenario.deadtime_ms * 3 // 2)
@@ -121,14 +124,14 @@ class CorosyncInjector(Injector):
         return f"{sorted(side)} {duration} ms"
 
     def try_again(self, rng: random.Random) -> str:
-        """A Corosync takes nothing for a while, and goes on delivering."""
+        """Make one Corosync reject outgoing messages for a while. It still delivers incoming ones."""
         name, duration = self._machine(rng).name, rng.randint(50, 6 * self._conf.token_ms)
         if (corosync := self._totem.running.get(name)) is not None:
             corosync.refuses_until = self._world.now + duration
         return f"{name} {duration} ms"
 
     def streams_closed(self, rng: random.Random) -> str:
-        """A firewall lets only Corosync through, and a change is written meanwhile."""
+        """Block TCP but not Corosync between two nodes, and change the configuration meanwhile."""
         first, second = self._pair(rng)
         number = rng.getrandbits(32)
         self._cluster.network.block_streams(first, second)
@@ -136,7 +139,7 @@ class CorosyncInjector(Injector):
         return f"{first} {second} {self._heal_later(rng)} ms"
 
     def one_after_the_other(self, rng: random.Random) -> str:
-        """All nodes but one or two lose their power, with time to recover in between; the last may come back last."""
+        """Power off most or all nodes one at a time, with time to recover in between. They return in any order."""
         machines = rng.sample(list(self._cluster.machines.values()), len(self._cluster.machines))
         lost, gap_ms = machines[: max(1, len(machines) - rng.randint(0, 2))], rng.randint(2_000, 7_000)
         for turn, machine in enumerate(lost):

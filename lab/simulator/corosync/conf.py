@@ -21,7 +21,7 @@ class CorosyncConf:
     same_pids: bool = False
     """The daemon has the same process ID at each start, as in a container."""
     tie_breaker: str = "lowest"
-    """`auto_tie_breaker_node`."""
+    """The value of `auto_tie_breaker_node`."""
     configured: Timeouts | None = None
     """The timeouts of a real corosync.conf. Without them, all timeouts follow from `token_ms`."""
     device_arbitrates: bool = True

@@ -1,7 +1,7 @@
-"""The closed process group as one Corosync keeps it, and the handle by which its one client is in it.
+"""Simulates one Corosync instance's closed process group (CPG) and its client's handle.
 
-Each Corosync has a list of its own. Joins and leaves are messages in the ring's order; with a new ring it drops the
-processes of those that did not come along, and takes the word of each member for what runs there.
+Each instance keeps its own member list. Joins and leaves are messages in the ring's total order. When a ring forms, the
+instance removes the processes of departed nodes and adds the processes that each member reports.
 """
 
 from __future__ import annotations
@@ -19,31 +19,31 @@ if TYPE_CHECKING:
 
 GroupEvent = GroupChanged | RingChanged | GroupDelivered
 LAG_MS = (0, 30)
-"""How long the thread of a handle takes to pass a change on."""
+"""The delay with which a handle's thread delivers a membership change."""
 
 
 class Sent(NamedTuple):
-    """What goes into the ring's order."""
+    """A message, join or leave that a process submits to the ring."""
 
     pid: int
     what: GroupMessage | Literal["join", "leave", "procdown"]
 
 
 class Handle:
-    """A client's stay in the group."""
+    """A client's connection to the process group."""
 
     def __init__(self, world: World, pid: int, give: Callable[[GroupEvent], None]) -> None:
         self.pid = pid
         self.is_open = True
         self.has_asked = False
-        """Corosync has taken its join."""
+        """Whether Corosync has accepted the client's join request."""
         self.has_joined = False
         self._world = world
         self._give = give
         self._unread: deque[GroupEvent] = deque()
 
     def tell(self, event: GroupEvent, *, later: bool) -> None:
-        """In order; at once, unless something waits."""
+        """Deliver an event in order. It is delayed if `later` is set or other events are queued."""
         if not later and not self._unread:
             self._give(event)
             return
@@ -58,20 +58,20 @@ class Handle:
 
 
 class Group:
-    """Of one Corosync."""
+    """The state of the process group in one Corosync instance."""
 
     def __init__(self, world: World, node: int, send: Callable[[Sent], bool]) -> None:
-        """`send` returns False for "try again"."""
+        """`send` submits a message to the ring, and returns False if the caller must retry."""
         self.members: set[Process] = set()
         self.blames_itself = False
-        """With the next ring that others come into it says that its own process has left, and come again."""
+        """Whether the next ring merge reports that the local process left and rejoined."""
         self._world = world
         self._node = node
         self._send = send
         self._ring = RingChanged(RingId(0, node), (node,))
         self._handle: Handle | None = None
         self._waiting: deque[Sent] = deque()
-        """What was not taken yet."""
+        """The messages that the ring has not accepted yet."""
         self._joins_under_way = 0
 
     @property
@@ -82,7 +82,7 @@ class Group:
     # -- the client ------------------------------------------------------------------------------------------------
 
     def join(self, pid: int, give: Callable[[GroupEvent], None]) -> Handle:
-        """Tried again for as long as this process is still known."""
+        """Join the group. The request is retried while the same process id is still listed as a member."""
         assert self._handle is None
         handle = self._handle = Handle(self._world, pid, give)
         self._waiting.append(Sent(pid, "join"))
@@ -90,13 +90,13 @@ class Group:
         return handle
 
     def multicast(self, message: GroupMessage) -> None:
-        """Behind all that was asked before."""
+        """Queue a message for the group after all earlier requests."""
         assert self._handle is not None
         self._waiting.append(Sent(self._handle.pid, message))
         self.try_again()
 
     def close(self, reason: Literal["leave", "procdown"]) -> None:
-        """What was not taken yet is never sent."""
+        """Leave the group, discarding the messages that the ring has not accepted."""
         handle, self._handle = self._handle, None
         if handle is None:
             return
@@ -107,7 +107,7 @@ class Group:
         self.try_again()
 
     def try_again(self) -> None:
-        """Offer what waits."""
+        """Submit the queued messages until the ring rejects one."""
         while self._waiting:
             sent = self._waiting[0]
             if (sent.what == "join" and Process(self._node, sent.pid) in self.members) or not self._send(sent):
@@ -121,7 +121,7 @@ class Group:
     # -- the ring --------------------------------------------------------------------------------------------------
 
     def deliver(self, node: int, sent: Sent, *, later: bool = False) -> None:
-        """The next one in the ring's order."""
+        """Process the next message in the ring's total order."""
         process, what = Process(node, sent.pid), sent.what
         if not isinstance(what, str):
             if any(each.node == node for each in self.members):
@@ -141,9 +141,10 @@ class Group:
     def synchronize(
         self, ring: RingId, nodes: tuple[int, ...], stayed: set[int], there: set[Process], ghosts: tuple[Process, ...]
     ) -> None:
-        """`stayed`: the nodes that were in the ring just before, of which this one may not have told its client.
+        """Update the member list for a new ring and notify the client.
 
-        `there`: what the members say of their own processes.
+        `stayed` contains the nodes that shared the previous ring, which the client may never have seen. `there`
+        contains the processes that the new ring's members report.
         """
         gone = set(self._ring.nodes) - stayed
         if self.blames_itself and len(stayed) < len(nodes):
@@ -155,7 +156,7 @@ class Group:
         self._change(left=dead, reason="procdown")
         self._ring = RingChanged(ring, nodes)
         if self._handle is not None:
-            self._handle.tell(self._ring, later=True)  # also before its join has come round
+            self._handle.tell(self._ring, later=True)  # This happens even before the client's join is delivered.
 
     def _change(
         self,

@@ -1,4 +1,4 @@
-"""The simulated shell of the messaging layer on Corosync, over the real core."""
+"""Simulates the I/O of the heartbeat daemon around its real Corosync core."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 
 class CorosyncProcess(SimulatedProcess):
-    """corosync."""
+    """A simulated corosync process."""
 
     name = "corosync"
 
@@ -42,14 +42,14 @@ class CorosyncProcess(SimulatedProcess):
         self.played = cluster.totem.start(machine.name, self)
 
     def die(self, reason: str) -> None:
-        """Its client's handles end."""
+        """End the process and close its client's handles."""
         if self.alive and isinstance(client := self.machine.messaging, GroupProcess):
             client.post(CorosyncEnded(reason), self.world.delay(0, 20))
         super().die(reason)
 
 
 class GroupProcess(LayerProcess[CorosyncNode]):
-    """heartbeat with `engine corosync`."""
+    """A simulated heartbeat process that is configured with `engine corosync`."""
 
     def __init__(self, machine: SimulatedMachine, cluster: CorosyncCluster, corosync: CorosyncProcess) -> None:
         scenario, conf, ids = cluster.scenario, cluster.conf, cluster.totem.ids
@@ -70,7 +70,7 @@ class GroupProcess(LayerProcess[CorosyncNode]):
         self._corosync.played.votequorum.track(self.take)
 
     def die(self, reason: str) -> None:
-        """Corosync tells the group. After a stop in good order it is stopped as well, unless only ours was."""
+        """End the process and remove it from the group. After a clean shutdown, Corosync is usually stopped too."""
         if not self.alive:
             return
         self._corosync.played.group.close("procdown")
@@ -95,13 +95,13 @@ class GroupProcess(LayerProcess[CorosyncNode]):
                 self._cluster.network.datagram(self.machine.name, name, lambda machine=machine: arrive(machine))  # type: ignore[misc]
 
     def paused_for(self, duration_ms: int) -> None:
-        """As the daemon does: the pause comes before all that is queued."""
+        """Notify the core of a long pause before any queued event, as the daemon does."""
         if duration_ms > self._cluster.conf.token_ms:
             self.dispatch(Paused(Milliseconds(duration_ms)))
         self._watch.resumed(duration_ms)
 
     def dispatch(self, event: object) -> None:
-        """Give an event to the core, perform what it asks for."""
+        """Pass an event to the core and perform its effects."""
         assert isinstance(event, CorosyncEvent)
         self._watch.given(event)
         for effect in self.core.handle(event, self.world.now):

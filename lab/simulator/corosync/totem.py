@@ -1,8 +1,9 @@
-"""Corosync's rings and the agreed order in them, as its clients can tell: there are no packets, and no token.
+"""Simulates Corosync's rings and total message order as clients observe them, without modelling packets.
 
-A ring delivers while all its members run and reach each other. Otherwise it stands still, is given up after `token`,
-and those that reach each other form another one: after `consensus` where one is missing, else at once. Those that go
-from one ring into the next together have delivered the same in it; one that splits off may have more or less.
+A ring delivers messages while all its members are running and connected. Otherwise it stalls and is abandoned after the
+`token` timeout. The connected nodes then form a new ring, immediately if no member is missing and otherwise after the
+`consensus` timeout. Nodes that enter the next ring together have delivered the same messages. A node that splits off
+may have delivered more or fewer.
 """
 
 from __future__ import annotations
@@ -25,40 +26,40 @@ SAME_PID = 1000
 SEQUENCE_STEP = 4
 RESENDS_IN_TOKEN = 4
 MERGE_CHANCE = 0.3
-"""That rings which reach each other find it out at one look."""
+"""The probability per poll that two connected rings discover each other."""
 
 
 class Host(Protocol):
-    """The process that Corosync is."""
+    """The simulated process in which a Corosync instance runs."""
 
     alive: bool
 
     @property
     def stalled(self) -> bool:
-        """Whether it does not run at the moment."""
+        """Whether the process is paused."""
 
 
 @dataclass(eq=False)
 class Ring:
-    """One membership, and all that was put in order in it."""
+    """One Corosync membership and its totally ordered messages."""
 
     id: RingId
     members: list[Corosync]
     order: list[tuple[Corosync, Sent]] = field(default_factory=list)
     troubled_at: int | None = None
-    """Since when a member is silent or out of reach."""
+    """The time since which a member has been stalled or unreachable."""
     is_stuck: bool = False
-    """The token has come to where it does not go on."""
+    """Whether the token has reached a member that cannot pass it on."""
     is_lost: bool = False
-    """It never delivers again."""
+    """Whether the ring has been abandoned."""
     waits: bool = True
-    """For the consensus about those that are missing: not for one that has said that it leaves."""
+    """Whether the next ring waits for the consensus timeout. It does not after a clean leave."""
     asked_at: int | None = None
-    """Since when it waits for the quorum device, and takes nothing."""
+    """The time since which the ring has been blocked waiting for the quorum device."""
 
 
 class Corosync:
-    """One run of the program on one node."""
+    """One running Corosync instance."""
 
     def __init__(self, totem: Totem, name: str, host: Host) -> None:
         self.name = name
@@ -66,20 +67,20 @@ class Corosync:
         self.host = host
         self.ring = Ring(RingId(0, self.node), [self])
         self.delivered = 0
-        """How much of the ring's order."""
+        """The number of the ring's messages that this instance has delivered."""
         self.outbox: deque[Sent] = deque()
-        """Taken from the client, and not in order yet: it is sent in whichever ring comes."""
+        """Messages that were accepted from the client but not yet ordered. They may be sent in a later ring."""
         self.has_turn = False
         self.seeks_since: int | None = None
         self.refuses_until = 0
-        """It says "try again", as when its queues are full."""
+        """The time until which sending fails with "try again", as if the queues were full."""
         self.group = Group(totem.world, self.node, self._send)
         self.votequorum = Votequorum(totem.world, len(totem.ids))
         self._totem = totem
 
     @property
     def runs(self) -> bool:
-        """Whether it takes part at the moment."""
+        """Whether the instance is alive and not paused."""
         return self.host.alive and not self.host.stalled
 
     def _send(self, sent: Sent) -> bool:
@@ -91,7 +92,7 @@ class Corosync:
         return True
 
     def deliver(self, upto: int) -> None:
-        """The ring's order so far."""
+        """Deliver the ring's messages up to the index `upto`."""
         while self.delivered < upto:
             sender, sent = self.ring.order[self.delivered]
             self.delivered += 1
@@ -99,37 +100,37 @@ class Corosync:
 
 
 class Totem:
-    """All Corosyncs of a cluster."""
+    """The ring protocol among all Corosync instances of a cluster."""
 
     def __init__(self, world: World, network: Network, nodes: tuple[str, ...], conf: CorosyncConf) -> None:
         self.world = world
         self.ids = dict(zip(nodes, conf.node_ids, strict=True))
         self.running: dict[str, Corosync] = {}
         self.ghosts_due = 0
-        """So many of the next rings get a member of the group that is not there."""
+        """The number of upcoming rings that get a stale process group member."""
         self.is_hasty = False
-        """Rings are often given up before all their members have told their clients of them."""
+        """Whether rings are often abandoned before all members have notified their clients."""
         self.device = QuorumDevice(world, network, conf)
         self._network = network
         self._conf = conf
         self._sequences = dict.fromkeys(nodes, 0)
-        """On each node's disk."""
+        """The ring sequence number that each node stores on disk."""
         world.after(LOOK_MS, self._look)
 
     def start(self, name: str, host: Host) -> Corosync:
-        """It begins with a ring of its own."""
+        """Start a Corosync instance in a single-node ring."""
         corosync = self.running[name] = Corosync(self, name, host)
         self._form([corosync], may_fail=False)
         return corosync
 
     def leave(self, corosync: Corosync) -> None:
-        """It is stopped in good order, and says so to those that it reaches."""
+        """Announce an instance's clean shutdown, so that its ring re-forms without waiting."""
         ring = corosync.ring
         if self._is_whole(ring):
             ring.is_lost, ring.waits = True, False
 
     def lose_ring(self, corosync: Corosync) -> None:
-        """The token is lost although all are there."""
+        """Abandon an instance's ring although no member has failed."""
         corosync.ring.is_lost = True
 
     def _reach(self, one: Corosync, other: Corosync) -> bool:
@@ -142,10 +143,10 @@ class Totem:
             return False
         return not self._network.has_cuts or all(self._reach(one, other) for one in members for other in members)
 
-    # -- the order -------------------------------------------------------------------------------------------------
+    # Message ordering
 
     def await_token(self, sender: Corosync) -> None:
-        """It has something to send."""
+        """Schedule the token's arrival at an instance that has messages to send."""
         if not sender.has_turn and sender.outbox and sender.ring.asked_at is None:
             sender.has_turn = True
             ring, delay = sender.ring, self._delay()
@@ -225,7 +226,7 @@ class Totem:
         if not ring.is_lost:
             if all(each.ring is ring for each in company) or not self.world.chance(MERGE_CHANCE):
                 return
-            ring.is_lost = ring.troubled_at is not None  # a stranger's word ends the wait for the token
+            ring.is_lost = ring.troubled_at is not None  # A message from another ring ends the wait for the token.
             if ring.is_lost:
                 return
         elif seeker.seeks_since is None:
@@ -239,7 +240,7 @@ class Totem:
         self._form(company, may_fail=True)
 
     def _company(self, seeker: Corosync, free: list[Corosync]) -> list[Corosync]:
-        """As many as all reach each other, those of its own ring first. A ring that works comes whole or not at all."""
+        """Return a fully connected set of instances, preferring the seeker's ring. A working ring is never split."""
         company: list[Corosync] = []
         for other in sorted(free, key=lambda each: (each is not seeker, each.ring is not seeker.ring)):
             coming = other.ring.members if self._is_whole(other.ring) else [other]
@@ -275,7 +276,7 @@ class Totem:
             self.await_token(each)
 
     def _recover(self, corosync: Corosync, together: list[Corosync]) -> None:
-        """All that one of them has delivered, and beyond that what they sent themselves."""
+        """Deliver the old ring's remaining messages that any instance in `together` has delivered or sent."""
         order = corosync.ring.order
         upto = max(each.delivered for each in together)
         rest = order[corosync.delivered : upto] + [each for each in order[upto:] if each[0] in together]
@@ -287,7 +288,7 @@ class Totem:
             self.world.reached["messages sent in a later ring"] += 1
 
     def _ghost(self, nodes: tuple[int, ...]) -> tuple[Process, ...]:
-        """A node came and went while the ring was formed; its word of its process is taken for new."""
+        """Return a stale group member if one is due, as if its node had joined and left during ring formation."""
         if not self.ghosts_due:
             return ()
         self.ghosts_due -= 1

@@ -1,4 +1,4 @@
-"""Votequorum as votequorum(5) has it, with one vote a node, and a quorum device that prefers the larger ring."""
+"""Simulates votequorum(5) with one vote per node, and a quorum device that prefers the larger ring."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ if TYPE_CHECKING:
 
 LAG_MS = (0, 30)
 LONG_LAG_MS = (100, 1500)
-"""How long the thread of its handle takes to pass a word on: mostly, and now and then."""
+"""The usual and the occasional long delay of a quorum notification."""
 WINDOW_MS = 3_000
-"""last_man_standing_window."""
+"""The value of last_man_standing_window."""
 
 
 class Votequorum:
-    """Of one Corosync."""
+    """The quorum state of one Corosync instance."""
 
     def __init__(self, world: World, expected: int) -> None:
         self.expected = expected
@@ -38,12 +38,12 @@ class Votequorum:
         self._said_at = 0
 
     def track(self, give: Callable[[QuorumSaid], None]) -> None:
-        """A client gets the present word, and each later one."""
+        """Subscribe a client to the current quorum state and all later changes."""
         self._give = give
         self.say(self.word)
 
     def say(self, word: QuorumSaid) -> None:
-        """In order, on a way of its own."""
+        """Notify the client of a quorum state. Notifications are ordered, but independent of group events."""
         world, give = self._world, self._give
         self.word, self._said_at = word, world.now
         if give is not None:
@@ -52,13 +52,13 @@ class Votequorum:
             world.after(self._busy_until - world.now, lambda: give(word))
 
     def window_may_end(self, members: int, conf: CorosyncConf) -> None:
-        """A ring that has kept quorum for a while expects no more than it has."""
+        """Lower the expected votes once a ring has kept quorum for the last man standing window."""
         if self.word.quorate and self._world.now - self._said_at >= WINDOW_MS and members < self.expected:
             self.expected = max(members, 1 if conf.auto_tie_breaker else 2)
 
 
 def count(conf: CorosyncConf, ring: Ring, told: list[Corosync], device_votes: int) -> None:
-    """The members of a new ring tell each other what they know; those in `told` come to the end of it."""
+    """Compute a new ring's quorum from its members' states, and apply it to the members in `told`."""
     states = [each.votequorum for each in ring.members]
     quorate_before = [each for each in states if each.word.quorate]
     nodes = [each.node for each in ring.members]
@@ -77,8 +77,10 @@ def count(conf: CorosyncConf, ring: Ring, told: list[Corosync], device_votes: in
 
 
 class QuorumDevice:
-    """Gives its votes to one ring at a time. Who does not reach it keeps them for a while, and so long nobody else
-    gets them."""
+    """A quorum device that votes for one ring at a time.
+
+    A ring that loses contact keeps the votes until a timeout, and no other ring gets them before that.
+    """
 
     def __init__(self, world: World, network: Network, conf: CorosyncConf) -> None:
         self._world = world
@@ -86,10 +88,10 @@ class QuorumDevice:
         self._conf = conf
         self._holder: Ring | None = None
         self._reached_at = 0
-        """By a member of that ring."""
+        """The time at which the ring that holds the votes last reached the device."""
 
     def hesitates(self, ring: Ring) -> bool:
-        """Whether a new ring has no answer yet: it does not reach the device, or that waits for the last holder."""
+        """Return whether a new ring must wait, because it or the previous vote holder cannot reach the device."""
         holder = self._holder
         if not self._conf.device_votes or holder is None or self._world.now - self._reached_at >= self._timeout_ms:
             return False
@@ -97,7 +99,7 @@ class QuorumDevice:
         return bool(unheard) or not self._is_reached(ring)
 
     def decide(self, ring: Ring) -> int:
-        """The votes for a ring that has just been formed."""
+        """Return the number of votes that the device grants to a ring."""
         if not self._conf.device_votes or not self._is_reached(ring) or not self._is_enough(ring):
             return 0
         holder = self._holder
@@ -112,7 +114,7 @@ class QuorumDevice:
         return self._conf.device_votes
 
     def look(self, everybody: list[Corosync]) -> None:
-        """The votes may come and go within a ring."""
+        """Withdraw or grant votes as existing rings lose or regain contact with the device."""
         if not self._conf.device_votes:
             return
         if (holder := self._holder) is not None:
@@ -141,7 +143,10 @@ class QuorumDevice:
         return corosync.runs and passes(corosync.name, ARBITER) and passes(ARBITER, corosync.name)
 
     def _recount(self, ring: Ring, votes: int, successor: Ring | None = None) -> None:
-        """Members that have moved on to the `successor` ring keep the vote without interruption."""
+        """Update a ring's quorum for a new number of device votes.
+
+        Members that have moved to the `successor` ring keep the vote without interruption.
+        """
         quorate = 2 * (len(ring.members) + votes) > len(self._conf.node_ids) + self._conf.device_votes
         for each in ring.members:
             word = each.votequorum.word

@@ -1,4 +1,4 @@
-"""The faults, requests and decoys of an episode. Each states which causes describe it truthfully."""
+"""The faults, requests and harmless decoy changes of an incident test, each with its acceptable causes."""
 
 from __future__ import annotations
 
@@ -33,14 +33,14 @@ Pattern = dict[str, str]
 
 @dataclass(frozen=True, eq=False)
 class Action:
-    """Something that the simulator does to the cluster."""
+    """A fault or request that the simulator applies to the cluster."""
 
     kind: str
     perform: Callable[[], object]
     causes: Sequence[Pattern]
     service: str = ""
     node: str = ""
-    """It may interrupt this service, those on this node, and their dependents. With neither, any service may move."""
+    """The action may interrupt `service`, the services on `node`, and their dependents; or any if both are empty."""
     is_planned: bool = False
     repair: Action | None = None
     changes: str = ""

@@ -1,4 +1,4 @@
-"""Runs the episodes of a seed. Each has up to five unrelated actions, surrounded by decoys."""
+"""Runs the episodes of an incident test. Each has up to five unrelated actions and several harmless changes."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class IncidentCluster(CombinedCluster):
         """Leave a fenced node off, so that its return is an action of its own."""
 
     def resource_changed(self, machine: SimulatedMachine, resource: str) -> None:
-        """Note even the shortest stop. Promotions are only sampled."""
+        """Sample the resources at every change, so that even brief stops are recorded. Promotions are only polled."""
         super().resource_changed(machine, resource)
         self._sample()
 
@@ -96,7 +96,7 @@ class IncidentCluster(CombinedCluster):
         self._episodes.append(episode)
         affected = {name for each in actions for name in episode.reach(each)}
         unaffected = sorted({service_of(name) for _, name in self._active} - affected)
-        # A refresh during a change of the membership can really interrupt a service, so it would be no decoy.
+        # A refresh during a membership change can interrupt a service, so it is not a harmless decoy.
         may_refresh = all(not each.node and each.kind not in ("join", "online") for each in actions)
         for action in actions:
             delay_ms = rng.randint(200, SPREAD_MS)

@@ -1,4 +1,4 @@
-"""One decision at a time for what is tied together, however many are carried out beside each other."""
+"""Checks transition-isolation: related resources have operations from only one transition in flight."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ if TYPE_CHECKING:
 
 
 class BesideWatch(Watch):
-    """Told of every agent that begins, with all that runs on nodes whose state the DC knows."""
+    """Compares each new operation with the operations in progress under the same DC."""
 
     def __init__(self, world: World, scenario: Scenario, content: bytes) -> None:
         super().__init__(world, scenario)
         self._components = Components(unpack(Document.from_bytes(content)))
         self._members: dict[str, tuple[str, ...]] = {}
-        """By an operation's key, who was in the view when it was ordered."""
+        """For each transition key, the members of the view in which the operation was requested."""
         self._ordered_at: dict[str, int] = {}
         self._untied: set[str] = set()
 
@@ -36,19 +36,19 @@ class BesideWatch(Watch):
         self._untied.update(resources)
 
     def ordered(self, operation: Operation, members: tuple[str, ...]) -> None:
-        """An executor gets it. It may wait there until the parts of a cluster have become one again."""
+        """Record an operation that is sent to an executor, where it may wait until after a partition heals."""
         self._members[operation.transition_key] = members
         self._ordered_at[operation.transition_key] = self.world.now
 
     def began(self, node: str, operation: Operation, running: Iterable[tuple[str, Operation]]) -> None:
-        """Nothing that is tied to it is in flight by an earlier decision."""
+        """Check that no related resource has an operation from another transition in flight."""
         component = self._components.of(inner_name(operation.resource)[0])
         if component is None or not self._counts(operation):
             return
         for where, other in running:
             if not self._counts(other) or self._components.of(inner_name(other.resource)[0]) is not component:
                 continue
-            # Without fencing a part that has lost this node goes on, whatever still waits in its executor.
+            # Without fencing, a partition that has lost this node continues despite the node's queued operations.
             if not self.scenario.fencing and self._overtook(other, operation, node):
                 continue
             if self._knew(operation, where) and _decision(other) != _decision(operation):
@@ -62,7 +62,7 @@ class BesideWatch(Watch):
         return node in self._members.get(operation.transition_key, (node,))
 
     def _overtook(self, other: Operation, waiting: Operation, node: str) -> bool:
-        """Whether it was ordered after the one that waited on that node, and in a view without the node."""
+        """Return whether `other` was requested after `waiting`, in a view that excluded `node`."""
         since = self._ordered_at.get(waiting.transition_key, self.world.now)
         return not self._knew(other, node) and self._ordered_at[other.transition_key] >= since
 

@@ -1,4 +1,4 @@
-"""The CIB: the replicas of a view are equal, versions do not go back, and what was acknowledged is never lost."""
+"""Checks replica-agreement and durability: replicas match, versions increase, and acknowledged changes survive."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ if TYPE_CHECKING:
 Version = tuple[int, int, int]
 
 BEHIND_MS = 6_000
-"""A write that the disk has refused is tried again within this time."""
+"""The time within which a failed disk write must be retried."""
 
 
 class Acknowledged(NamedTuple):
-    """What a client was told of its change."""
+    """The time of a change's acknowledgement, and the number of copies that it reported."""
 
     at_ms: int
     kept_on: int
 
 
 class CibWatch(Watch):
-    """Told of every version of every replica, and of what clients are told."""
+    """Checks every replica's versions and every acknowledgement that a client receives."""
 
     def __init__(self, world: World, scenario: Scenario, membership: MembershipWatch) -> None:
         super().__init__(world, scenario)
@@ -39,12 +39,12 @@ class CibWatch(Watch):
         self._behind_since: dict[str, int] = {}
         """The nodes whose disk lacks the configuration that their controller has."""
 
-    # -- 3 ---------------------------------------------------------------------------------------------------------
+    # Replica agreement
 
     def digest(self, node: str, dc: str, election: int, version: Version, digest: str) -> None:
-        """A replica has this document now: all that follow one DC in a term have the same under this version.
+        """Check that all replicas in one DC's term have the same digest for this version.
 
-        A DC that nobody hears may go on counting while the others have another: what it writes is never acknowledged.
+        Different terms are not compared. An isolated DC may keep creating versions, but they are never acknowledged.
         """
         view = self._membership.view_of(node)
         if view is None or not dc:
@@ -56,26 +56,26 @@ class CibWatch(Watch):
                 self.fail(3, f"version {version} in {view} differs between {other} and {node}")
 
     def version(self, node: str, version: Version, *, replaced: bool) -> None:
-        """Versions never go back but by a replacement that was agreed in a join."""
+        """Check that a replica's version decreases only when a join replaces its CIB."""
         before = self._versions.get(node)
         if before is not None and version < before and not replaced:
             self.fail(3, f"{node}: version {version} after {before} without a replacement")
         self._versions[node] = version
 
     def forget(self, node: str) -> None:
-        """The controller died; the next one begins with what was on disk, and counts from there."""
+        """Discard the state of a dead controller. Its successor starts from the version on disk."""
         self._versions.pop(node, None)
         self._behind_since.pop(node, None)
         for digests in self._digests.values():
             digests.pop(node, None)
 
-    # -- 4 ---------------------------------------------------------------------------------------------------------
+    # Durability
 
     def acknowledged(self, mark: str, kept_on: int, disks: int, *, all_served: bool) -> None:
-        """A client was told that its change is kept on so many nodes; it is on the disks of `disks` of them.
+        """Check a change that was acknowledged with `kept_on` copies and is really on `disks` disks.
 
-        That is a majority. Of two nodes, and on Corosync, half may do, unless `all_served` one DC
-        from the question to the answer.
+        A majority is required. With two nodes or Corosync, half is enough, unless all nodes followed one DC throughout
+        the request (`all_served`).
         """
         nodes = len(self.scenario.nodes)
         is_half = 2 * kept_on == nodes and (nodes == 2 or self.scenario.corosync is not None) and not all_served
@@ -87,13 +87,13 @@ class CibWatch(Watch):
         self.world.reached["acknowledged changes"] += 1
 
     def forced(self, name: str, lacking: list[str]) -> None:
-        """A client was told that what it forced on a minority is kept; these members of it do not have it on disk."""
+        """Check that a change forced in a minority reached all its members' disks, so that `lacking` is empty."""
         if lacking:
             self.fail(4, f"{name} is acknowledged in a minority, but is not on the disk of {', '.join(lacking)}")
         self.world.reached["forced changes"] += 1
 
     def check_disk(self, machine: SimulatedMachine) -> None:
-        """A controller does not rest before its disk has its configuration, whether anybody waits for that or not."""
+        """Check that a controller keeps trying to store its configuration, even if no client is waiting."""
         controller, point, now = machine.controller, machine.disk.cib[1], self.world.now
         if controller is None or controller.stalled or point is None:
             return
@@ -104,14 +104,14 @@ class CibWatch(Watch):
             self.fail(4, f"{machine.name} has version {document.version}, on disk {point.version}, and does not write")
 
     def kept_aside(self, document: bytes) -> None:
-        """A node kept a history that lost."""
+        """Record a diverged CIB that a node has saved as a conflicting copy."""
         self._kept_aside.append(document)
 
     def agreed(self, node: str, marks: set[str], view_names: tuple[str, ...]) -> None:
-        """A DC begins to decide in a view that shares a member with whoever acknowledged: no mark may be missing.
+        """Check that a DC with a majority has every acknowledged change.
 
-        A majority of all nodes shares one with every other majority. What two nodes acknowledged while they did not
-        see each other may part; then one side's history is kept aside, and its marks are found there.
+        Any two majorities share a member. The nodes of a partitioned two-node cluster may diverge, and the changes of
+        one side must then be in a conflicting copy.
         """
         everybody = len(view_names) == len(self.scenario.nodes)
         majority = 2 * len(view_names) > len(self.scenario.nodes)
@@ -133,5 +133,5 @@ class CibWatch(Watch):
         return self.is_kept_aside(mark)
 
     def is_kept_aside(self, mark: str) -> bool:
-        """Whether a history that lost has an element of this id."""
+        """Return whether any conflicting copy of the CIB contains an element with this id."""
         return any(f'"{mark}"'.encode() in document for document in self._kept_aside)

@@ -1,4 +1,4 @@
-"""The executor forgets no result, and watches nothing that it was told to stop."""
+"""Checks executor-results: an executor loses no result and does not monitor a stopped resource."""
 
 from __future__ import annotations
 
@@ -20,25 +20,25 @@ PROMISE = 13
 
 
 class ExecutorWatch(Watch):
-    """Told of what executors take, begin and report, with what their run directories have at that moment."""
+    """Compares the executors' operations and reports with the contents of their run directories."""
 
     def __init__(self, world: World, scenario: Scenario) -> None:
         super().__init__(world, scenario)
         self._monitors: dict[tuple[str, str], set[str]] = {}
-        """By node and resource: the keys of the monitors that were ordered since its last stop."""
+        """For each node and resource, the keys of the monitors that were requested since the last stop."""
         self._ended: set[tuple[str, int, int]] = set()
 
     def has_result(self, uuid: str, transition: int, action: int) -> bool:
-        """Whether an executor has reported how an order of this controller ended."""
+        """Return whether a result has been reported for an action of the DC with this UUID."""
         return (uuid, transition, action) in self._ended
 
     def ended(self, operation: Operation) -> None:
-        """An order has its result: from an executor, or that of a connection from a controller."""
+        """Record that an operation has a result, from an executor or, for a connection, from a controller."""
         if (key := TransitionKey.parse(operation.transition_key)) is not None:
             self._ended.add((key.uuid, key.transition, key.action))
 
     def reported(self, node: str, result: Finished, saved: Mapping[str, SavedResource]) -> None:
-        """What a controller hears, the next executor knows."""
+        """Check that a result was saved before it is reported, so that a restarted executor knows it."""
         operation = result.operation
         self.ended(operation)
         if operation.interval_ms or result.status is not OperationStatus.DONE:
@@ -48,14 +48,14 @@ class ExecutorWatch(Watch):
             self.fail(PROMISE, f"{node} reports {operation.action} of {operation.resource} before it is saved")
 
     def greeted(self, node: str, told: Iterable[Finished], saved: Mapping[str, SavedResource]) -> None:
-        """A controller that says Hello hears every result that none has acknowledged."""
+        """Check that a newly connected controller receives every unacknowledged result."""
         calls = {result.call_id for result in told}
         for result in (each for record in saved.values() for each in record.unacknowledged):
             if result.call_id not in calls:
                 self.fail(PROMISE, f"{node} keeps call {result.call_id} of {result.operation.resource} to itself")
 
     def taken(self, node: str, operation: Operation) -> None:
-        """An executor takes an order."""
+        """Record that an executor has accepted an operation."""
         monitors = self._monitors.setdefault((node, operation.resource), set())
         if operation.interval_ms:
             monitors.add(operation.transition_key)
@@ -63,6 +63,6 @@ class ExecutorWatch(Watch):
             monitors.clear()
 
     def began(self, node: str, operation: Operation) -> None:
-        """An agent begins: a monitor after a stop would tell of a failure that is none."""
+        """Check that no recurring monitor runs after a stop, where it would report a false failure."""
         if operation.interval_ms and operation.transition_key not in self._monitors.get((node, operation.resource), ()):
             self.fail(PROMISE, f"{node} goes on watching {operation.resource} after its stop was ordered")

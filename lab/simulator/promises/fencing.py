@@ -1,8 +1,7 @@
-"""How often a node is fenced, and what is done on it meanwhile.
+"""Checks single-fencing: one node loss causes one fencing, and nothing starts on a node that is being fenced.
 
-The watch is told by the power switch when a device begins, when the node loses its power, and when the device has
-answered. What members can't know is not asked of them: only such as are in one view, under one DC, and have been for a
-moment, have to act on each other's knowledge.
+The simulated device reports when it begins, cuts the power and replies. Members are expected to share their knowledge
+of a fencing only if they have been in one view under one DC for long enough.
 """
 
 from __future__ import annotations
@@ -19,41 +18,46 @@ if TYPE_CHECKING:
     from lab.simulator.world import World
 
 KNOWN_MS = 5_000
-"""After so long in one view a member's knowledge is the DC's, and what was ordered before is carried out."""
+"""The time in one view after which the DC must know a member's state and earlier requests must have been executed."""
 CHAIN_MAX = 6
-"""Resets in a row that may each end the life after the reset before, in which nothing was started. Further faults and
-the loss of a DC may each cost one more; a loop has no end."""
+"""The most consecutive resets of a node without a resource start in between.
+
+Further faults and DC losses can each add one reset, but a fencing loop exceeds any limit.
+"""
 
 
 @dataclass
 class _Reset:
-    """A device is at work, or was."""
+    """A fencing operation that is in progress or complete."""
 
     by: SimulatedMachine
     controller: SimulatedProcess | None
-    """The one that is told the outcome."""
+    """The controller that receives the result."""
     executor: SimulatedProcess | None
-    """The one that runs the agent."""
+    """The executor that runs the fence agent."""
     began: int
     boot: int
-    """The target's boots when the device began."""
+    """The target's boot count when the operation began."""
     life: SimulatedProcess | None
-    """The target's messaging layer then, if it was in a view with who asked: a new life needs no boot."""
+    """The target's heartbeat process at that time, if it shared a view with the requester."""
     seen: int
-    """The life in which who asked had seen it last, then. Views that piled up in a pause may tell of a later one."""
+    """The target's generation as the requester then knew it. Views queued during a pause may contain a later one."""
     outlived: bool = False
-    """Whether it was in a view in a later life when the power was cut. Nobody can know that this one is over, too."""
+    """Whether the target had rejoined as a new incarnation before the power cut.
+
+    No member can know that the cut also ended that incarnation.
+    """
     confirmed: int | None = None
 
     @property
     def is_awaited(self) -> bool:
-        """Whether those who had it begun are still there to hear the outcome."""
+        """Whether the controller and executor that began the operation can still receive its result."""
         same = self.controller is self.by.controller and self.executor is self.by.executor
         return same and self.controller is not None and not self.controller.stalled
 
 
 class FencingWatch(Watch):
-    """One loss, one fencing."""
+    """Checks that one node loss causes only one fencing."""
 
     def __init__(self, world: World, scenario: Scenario) -> None:
         super().__init__(world, scenario)
@@ -61,12 +65,12 @@ class FencingWatch(Watch):
         self._newest: dict[str, _Reset] = {}
         """The newest reset of each node that was confirmed."""
         self._chain: dict[str, tuple[int, int]] = {}
-        """By node: which of its boots a device ended last, and how many such resets followed each other."""
+        """For each node, the last boot that a device ended and the number of consecutive resets."""
         self._used: set[tuple[str, int]] = set()
-        """Nodes, with the boot since which something was started there."""
+        """The (node, boot count) pairs during which a resource was started."""
 
     def begins(self, by: SimulatedMachine, target: SimulatedMachine, *, goes_on: bool = False) -> None:
-        """A device begins; `goes_on`: another one has switched off a part already."""
+        """Check a fence action that begins. `goes_on` means that another device has already cut one power supply."""
         done = self._newest.get(target.name)
         if (
             done is not None
@@ -82,10 +86,10 @@ class FencingWatch(Watch):
         self._under_way.setdefault(target.name, []).append(reset)
 
     def _knows(self, by: SimulatedMachine, target: str, done: _Reset) -> bool:
-        """Whether whoever has a node fenced could have heard of the reset before, and that it ended the last life.
+        """Return whether the requester could know that an earlier reset ended the target's latest incarnation.
 
-        Who has not seen the node himself can't know that: another one's word may be about an earlier life.
-        It is the DC that asks, whoever runs the agent.
+        A member that never saw the target cannot know this, because a peer's report may concern an older incarnation.
+        The same applies to the DC, which requests the fencing wherever the agent runs.
         """
         return (
             done.confirmed is not None
@@ -99,7 +103,7 @@ class FencingWatch(Watch):
         )
 
     def performed(self, target: SimulatedMachine) -> None:
-        """The device cuts the power."""
+        """Record that a device cuts a node's power, and check for a fencing loop."""
         for reset in self._under_way.get(target.name, ()):
             reset.outlived = _sees(reset.by, target) and target.messaging is not reset.life
         before, length = self._chain.get(target.name, (0, 0))
@@ -109,7 +113,7 @@ class FencingWatch(Watch):
             self.fail(9, f"{target.name} was fenced {CHAIN_MAX + 1} times in a row before anything was started there")
 
     def ended(self, by: SimulatedMachine, target: SimulatedMachine, *, ok: bool) -> None:
-        """The device answers; to nobody, where the executor that ran its agent has died."""
+        """Record a device's reply. It confirms nothing if the executor that ran the agent has died."""
         resets = self._under_way.get(target.name, [])
         for reset in [reset for reset in resets if reset.by is by]:
             resets.remove(reset)
@@ -118,24 +122,24 @@ class FencingWatch(Watch):
                 self._newest[target.name] = reset
 
     def ordered(self, dc: SimulatedMachine, target: str) -> None:
-        """A DC has a node fenced: not one at which a device is at work for another of its members."""
+        """Check that a DC does not request a fencing that one of its members is already executing."""
         for reset in self._under_way.get(target, ()):
             known = self.world.now - reset.began >= KNOWN_MS and reset.is_awaited and _together(dc, reset.by)
             if known and reset.by is not dc and self.tells_of_resets(reset.by):
                 self.fail(9, f"{dc.name} has {target} fenced, at which {reset.by.name} has been since {reset.began} ms")
 
     def start_ordered(self, dc: SimulatedMachine, node: SimulatedMachine) -> None:
-        """A DC orders a start. That its own device was at the node before that came back it knows at once."""
+        """Check that a DC starts nothing on a rebooted node that the DC itself is still fencing."""
         for reset in self._under_way.get(node.name, ()):
             if reset.by is dc and reset.is_awaited and reset.boot < node.boots and self.tells_of_resets(dc):
                 self.fail(9, f"{dc.name} orders a start on {node.name}, whose reset it began at {reset.began} ms")
 
     def tells_of_resets(self, _machine: SimulatedMachine) -> bool:
-        """Whether a member says in its join what its fencer is at; one of release 0.1 does not, even to itself."""
+        """Return whether a member reports its pending fencing operations when it joins. Release 0.1 does not."""
         return True
 
     def started(self, node: SimulatedMachine) -> None:
-        """A resource is started on a node: not where a device is at work on it, and its DC could know."""
+        """Check that no resource starts on a node whose pending fencing the DC could know about."""
         self._used.add((node.name, node.boots))
         for reset in self._under_way.get(node.name, ()):
             alive = reset.controller is not None and reset.controller is reset.by.controller
@@ -155,12 +159,12 @@ def _dc_of(node: SimulatedMachine) -> SimulatedMachine:
 
 
 def _sees(node: SimulatedMachine, other: SimulatedMachine) -> bool:
-    """Whether another node is in the view that a node has."""
+    """Return whether `other` is in the view of `node`."""
     state = node.controller_state()
     return state is not None and other.name in state.members
 
 
 def _together(first: SimulatedMachine, second: SimulatedMachine) -> bool:
-    """Whether two nodes are in one view and serve one DC."""
+    """Return whether two nodes have the same view and DC."""
     one, other = first.controller_state(), second.controller_state()
     return one is not None and other is not None and bool(one.dc) and (one.dc, one.view) == (other.dc, other.view)

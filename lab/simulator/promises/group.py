@@ -1,4 +1,4 @@
-"""What docs/design/messaging.md promises of views, messages and quorum, held against the engine on Corosync."""
+"""Checks corosync-contract: the guarantees for views, messages and quorum in docs/design/messaging.md."""
 
 from __future__ import annotations
 
@@ -36,17 +36,17 @@ STAYS_MS = 1_000
 
 
 class Running(Protocol):
-    """The process around a core."""
+    """The process that runs a messaging core."""
 
     alive: bool
 
     @property
     def stalled(self) -> bool:
-        """Whether it does not run at the moment."""
+        """Whether the process is paused."""
 
 
 class GroupWatch(Watch):
-    """Knows what all nodes have proposed, installed and sent."""
+    """Tracks the proposals, views and messages of all nodes on the Corosync stack."""
 
     def __init__(self, world: World, scenario: Scenario, membership: MembershipWatch) -> None:
         super().__init__(world, scenario)
@@ -57,21 +57,21 @@ class GroupWatch(Watch):
         self.installed: dict[Member, list[View]] = {}
         self.goodbyes: set[Member] = set()
         self.under_way: dict[tuple[Member, Member, int], deque[tuple[int, bytes]]] = {}
-        """By sender, receiver and view: when it was sent, and what."""
+        """The send time and payload of each undelivered message, by sender, receiver and view."""
         self.changed_at = 0
         assert scenario.corosync is not None
         self.node_ids = dict(zip(scenario.nodes, scenario.corosync.node_ids, strict=True))
         self.dropped_ms = 2 * scenario.deadtime_ms + scenario.corosync.device_ms
-        """V6: so long a node may hold a view that the others have left without it."""
+        """How long a node may keep a view after its peers have excluded it (guarantee V6)."""
         world.after(STAYS_MS, self._look)
 
     def of(self, process: Running, name: str) -> NodeWatch:
-        """The watch of a process that starts."""
+        """Create the checker for a new heartbeat process."""
         watch = self.nodes[name] = NodeWatch(self, process, name)
         return watch
 
     def unsettled(self) -> str:
-        """V9: why it can't be said that all stay in one view."""
+        """Return the reason why the nodes are not in one stable view (guarantee V9), or an empty string."""
         if len({watch.view for watch in self.nodes.values()}) > 1:
             return "the nodes are not in one view"
         if any(watch.proposed > watch.newest for watch in self.nodes.values()):
@@ -94,7 +94,7 @@ class GroupWatch(Watch):
 
 
 class NodeWatch:
-    """Of one process: told of what its core is given, and of what that asks for."""
+    """Checks the events and effects of one heartbeat process on the Corosync stack."""
 
     def __init__(self, all_nodes: GroupWatch, process: Running, name: str) -> None:
         self.process = process
@@ -105,7 +105,7 @@ class NodeWatch:
         self._world = all_nodes.world
         self._name = name
         self._quorum = NO_QUORUM
-        """As the controller was told."""
+        """The quorum state that was last reported to the controller."""
         self._me = Member(name, 0)
         self._told_executor = 0
         self._resumed_at = 0
@@ -115,25 +115,25 @@ class NodeWatch:
         self._awaits_echo = False
         """Corosync has delivered no message of this node since the last ring was formed."""
         self._over = 0
-        """The lives up to this one are."""
+        """The highest generation that a pause has ended."""
         self._granted: set[RingId] = set()
         self._refused: QuorumSaid | None = None
-        """Votequorum's last word, if it is no."""
+        """The latest votequorum notification, if it denied quorum."""
 
     @property
     def runs_since(self) -> int:
-        """When its last pause ended."""
+        """The time at which the process last resumed from a pause."""
         return self._world.now if self.process.stalled else self._resumed_at
 
     def holds(self, number: int) -> bool:
-        """Whether it is in this view."""
+        """Return whether the node is in the view with this number."""
         return self.process.alive and self.view is not None and self.view.number == number
 
     def _fail(self, rule: str, text: str) -> None:
         self._all.fail(PROMISE, f"{rule}: {self._name} {text}")
 
     def resumed(self, duration_ms: int) -> None:
-        """It has been told of its pause, and of nothing else yet."""
+        """Check that a long pause has ended the node's view before any other event is handled."""
         self._resumed_at, conf = self._world.now, self._all.scenario.corosync
         if conf is not None and duration_ms > conf.token_ms and self._me not in self._all.goodbyes:
             self._over = self._me.generation
@@ -141,7 +141,7 @@ class NodeWatch:
                 self._fail("V7", f"is still in view {self.view.number} after a pause of {duration_ms} ms")
 
     def given(self, event: CorosyncEvent) -> None:
-        """Before the core gets it."""
+        """Record an event before the core receives it."""
         if isinstance(event, QuorumSaid):
             self._refused = None if event.quorate else event
             (self._granted.add if event.quorate else self._granted.discard)(event.ring)
@@ -158,7 +158,7 @@ class NodeWatch:
                     waiting.append((self._world.now, sent.payload))
 
     def asked(self, effect: CorosyncEffect, on_disk: DurableState) -> None:
-        """Before the shell does it."""
+        """Check an effect before it is performed."""
         match effect:
             case Multicast(Standing() as standing):
                 self._says(standing, on_disk)
@@ -176,7 +176,10 @@ class NodeWatch:
                 self._judges(quorum)
 
     def handled(self, event: CorosyncEvent) -> None:
-        """All that followed from it is done. After its goodbye a node has no executor that could use a quorum."""
+        """Check that a loss of quorum was reported.
+
+        A node that has announced its leave has no executor and is exempt.
+        """
         if isinstance(event, QuorumSaid) and not event.quorate and self._me not in self._all.goodbyes:
             self._judges(self._quorum)
 
@@ -225,10 +228,10 @@ class NodeWatch:
                 other.is_dropped(other.view.number, self._name, self._world.now)
 
     def is_dropped(self, number: int, by: str, at: int) -> None:
-        """Another member of its view has gone on without it.
+        """Check that the node leaves its view in time after the member `by` has excluded it.
 
-        A new ring interrupts the agreement that would end the view, so the agreement may take its time again. A series
-        of rings that deliver nothing is a stall, which the node must end by itself within the bound.
+        A new ring interrupts the agreement that would end the view, so the time limit starts again. A series of rings
+        that deliver nothing is a stall, which the node must end by itself within the limit.
         """
         if not self.holds(number) or self._me in self._all.goodbyes:
             return

@@ -1,7 +1,7 @@
-"""What clients were told, judged afterwards: writes are linearizable, and reads do not go back.
+"""Checks linearizability and read-your-writes on a recorded history of CIB clients.
 
-Clients append entries, each with a name of its own, to one list in the configuration. So the list at the end is the
-only order in which the writes can have taken effect, and none has to be searched for.
+Clients append uniquely named entries to one list in the configuration. The final list therefore gives the only possible
+order of the writes, and no search is needed.
 
 Source: Herlihy and Wing, "Linearizability" (1990); for the list, Kingsbury and Alvaro, "Elle" (2020).
 """
@@ -21,25 +21,25 @@ Entries = tuple[str, ...]
 
 @dataclass
 class Write:
-    """A client appends an entry, or sees to it that it is there. Times are those of one counter for all clients."""
+    """A client's attempt to append an entry. Times come from a logical clock that all clients share."""
 
     client: int
     node: str
     entry: str
     asked: int
     after: str = ""
-    """Only if this is the last one."""
+    """If set, the write applies only if this entry is the last in the list."""
     outcome: Literal["unknown", "acknowledged", "refused"] = "unknown"
     answered: int = 0
     found: Entries = ()
-    """The list as the write left it, by its answer; a DC that knows the write only from its disk does not tell."""
+    """The list after the write, according to the reply. It is empty if the DC recovered the write from disk."""
     alone: bool = False
-    """One of two nodes answered without the other."""
+    """Whether only half of the nodes acknowledged the write."""
 
 
 @dataclass(frozen=True)
 class Read:
-    """A client reads the list at a node."""
+    """A client's read of the list on one node."""
 
     client: int
     node: str
@@ -47,22 +47,22 @@ class Read:
     found: Entries
     version: tuple[int, int, int]
     controller: int
-    """Which process answered."""
+    """The pid of the controller that answered."""
     joined: bool
-    """It serves a DC that may change the configuration."""
+    """Whether the controller had joined a DC that may change the configuration."""
     kept_aside: int
-    """How often that node has set its document aside, and said so."""
+    """The number of times that the node had saved its CIB as a conflicting copy."""
 
 
 def wrong_writes(writes: Sequence[Write], end: Entries, is_kept_aside: Callable[[str], bool]) -> Iterator[str]:
-    """Why the list at the `end` is not that of writes which each took effect once, between question and answer."""
+    """Yield each violation of the rule that a write takes effect once, between its request and its reply."""
     places = {entry: place for place, entry in enumerate(end)}
     possible: dict[str, list[Write]] = defaultdict(list)
     for write in writes:
         if write.outcome != "refused":
             possible[write.entry].append(write)
     newest: Write | None = None
-    """Of the entries so far, the write that was asked for last."""
+    """The most recently requested write among the entries so far."""
     for before, entry in pairwise(end):
         if not possible[entry]:
             yield f"{entry} is in force, although each write of it was refused"
@@ -87,7 +87,7 @@ def wrong_writes(writes: Sequence[Write], end: Entries, is_kept_aside: Callable[
 
 
 def wrong_reads(writes: Sequence[Write], reads: Sequence[Read]) -> Iterator[str]:
-    """Where a client missed a write of its own, or got an older version after a newer one."""
+    """Yield each read that missed the client's own write or returned an older version after a newer one."""
     lasting = [write for write in writes if _lasts(write)]
     last: dict[int, Read] = {}
     for read in reads:

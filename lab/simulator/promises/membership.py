@@ -1,4 +1,4 @@
-"""Lives, votes and views: each is used once, and only when a crash can't take it back."""
+"""Checks that generations, votes and view ids are used only once, and only after they are stored on disk."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class MembershipWatch(Watch):
-    """Told of every packet that a node sends and of every view that it installs."""
+    """Checks every packet that a node sends and every view that it installs."""
 
     def __init__(self, world: World, scenario: Scenario) -> None:
         super().__init__(world, scenario)
@@ -30,12 +30,12 @@ class MembershipWatch(Watch):
         self._met_majority: set[Member] = set()
         self._had_quorum: set[View] = set()
         self._wrote: set[Member] = set()
-        """On Corosync: the lives that were in a view that could write."""
+        """On Corosync, the incarnations that have been in a view that could change the configuration."""
         self.majorities: list[View] = []
         """The views with more than half of all nodes, in the order of their first installation."""
 
     def sent(self, node: str, process: int, packet: Packet, on_disk: DurableState) -> None:
-        """A packet leaves: the life and the vote that it speaks of are this process's alone, and on disk."""
+        """Check that a packet's generation and vote are on disk and were not used by another process."""
         generation = packet.sender.generation
         if generation > on_disk.generation:
             self.fail(3, f"{node} speaks as life {generation}, but its disk only knows of {on_disk.generation}")
@@ -54,15 +54,15 @@ class MembershipWatch(Watch):
             self.fail(3, f"{node} votes twice for view {view.number}: for {other} and for {view.coordinator}")
 
     def agreed(self, node: str, view: View) -> None:
-        """A real messaging layer takes a view for agreed on. One alone sends no vote."""
+        """Check that all members voted for a view. A single-node view needs no vote."""
         silent = [each for each in view.names if self._votes.get((each, view.number)) != view.coordinator]
         if silent and len(view.members) > 1:
             self.fail(3, f"{node} installs {view_id(view)}, for which {', '.join(silent)} did not vote")
 
     def installed(self, node: str, view: View) -> None:
-        """A view's name means one view everywhere, and numbers grow on every node over all its lives.
+        """Check that a view id is unique and that a node's view numbers increase, even across restarts.
 
-        Two partitions may use one number at the same time; their coordinators differ, and no node is in both.
+        Two partitions may use the same number at once, but they have different coordinators and no common member.
         """
         name = view_id(view)
         if name not in self._views and self.is_majority(view):
@@ -82,7 +82,10 @@ class MembershipWatch(Watch):
         self.world.reached["views"] += 1
 
     def judged(self, life: Member, quorum: Quorum) -> None:
-        """A node says what its view is worth. Who never met a majority may have missed a change, and makes none."""
+        """Check a node's quorum state.
+
+        An incarnation that was never in a majority may have missed a change, so it must not write.
+        """
         view = self._view_of.get(life.name)
         if quorum.basis == "majority" and (view is None or not self.is_majority(view)):
             self.fail(2, f"{life.name} takes {view} for a majority")
@@ -90,7 +93,10 @@ class MembershipWatch(Watch):
             self.fail(4, f"{life.name} may change the configuration, and has not met a majority in this life")
 
     def judged_on_corosync(self, life: Member, quorum: Quorum) -> None:
-        """Quorum is votequorum's. Fewer than half of the nodes never write, and half only with one that met more."""
+        """Check a node's quorum state on Corosync.
+
+        A minority must never write. Half of the nodes may write only if one of them was in a view that could.
+        """
         view = self._view_of[life.name]
         if quorum.quorate:
             self._had_quorum.add(view)
@@ -104,17 +110,17 @@ class MembershipWatch(Watch):
             self._wrote.add(life)
 
     def has_quorum(self, view: View) -> bool:
-        """Whether a view has it, or had."""
+        """Return whether a view has ever had quorum."""
         return self.is_majority(view) if self.scenario.corosync is None else view in self._had_quorum
 
     def view_of(self, node: str) -> View | None:
-        """The view that a node installed last."""
+        """Return the view that a node installed last."""
         return self._view_of.get(node)
 
     def find(self, node: str, number: int) -> View | None:
-        """The view of this number that has this node as a member; there is at most one."""
+        """Return the view with this number that contains the node. At most one exists."""
         return next((view for view in self._views.values() if view.number == number and node in view.names), None)
 
     def is_majority(self, view: View) -> bool:
-        """Whether a view has more than half of all nodes; counted here, not taken from the cores."""
+        """Return whether a view has more than half of all nodes, counted independently of the cores."""
         return 2 * len(view.members) > self.size

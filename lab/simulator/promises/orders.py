@@ -1,4 +1,4 @@
-"""Who orders: at most one DC acts in a view and round, and nobody acts who is out of date or has no quorum."""
+"""Checks single-dc: executors accept actions only from the one current DC, and only with quorum."""
 
 from __future__ import annotations
 
@@ -15,38 +15,38 @@ if TYPE_CHECKING:
     from lab.simulator.world import World
 
 ENDS = ("stop", "monitor", "demote")
-"""Actions that a node without quorum may be ordered to do."""
+"""The actions that are allowed without quorum."""
 
 
 class OrderWatch(Watch):
-    """Told of every order that an executor takes."""
+    """Checks every action request that an executor accepts."""
 
     def __init__(self, world: World, scenario: Scenario, membership: MembershipWatch) -> None:
         super().__init__(world, scenario)
         self._membership = membership
         self._acting: dict[tuple[ViewId, int], tuple[str, int]] = {}
-        """The DC of a round, and when its first order was taken."""
+        """For each election round, its DC and the time at which its first request was accepted."""
         self._newest: dict[str, OrderStamp] = {}
         self._controllers: dict[str, tuple[SimulatedProcess, int]] = {}
 
     def controller_begins(self, node: str, controller: SimulatedProcess) -> None:
-        """It hears the others from now on, and knows of no round."""
+        """Record that a new controller, which knows no earlier election round, has connected."""
         self._controllers[node] = (controller, self.world.now)
 
     def forwarded(self, node: str, order: Execute | Cancel | Forget, serves: str) -> None:
-        """A member gives an order to its executor; `serves`: the DC that it says it serves, empty for none."""
+        """Check that a member forwards requests only from its own DC, which is `serves` (empty if it has none)."""
         if order.stamp.view and serves not in ("", order.stamp.dc):
             self.fail(2, f"{node}, which serves {serves}, carries out an order of {order.stamp.dc}: {order.stamp}")
 
     def taken(self, node: str, order: Execute | Cancel | Forget, told_view: int) -> None:
-        """An executor takes an order. `told_view`: the view that the messaging layer told it last, 0 for none."""
+        """Check a request that an executor accepts. `told_view` is the executor's current view number, or 0."""
         stamp = order.stamp
         ends = not isinstance(order, Execute) or order.operation.action == "stop"
         if stamp.view == 0:
             if not ends:
                 self.fail(2, f"{node} starts something that no DC ordered: {order}")
             return
-        # Without the messaging layer everything is to be stopped, and it does not matter who says so.
+        # Without a view, all resources must stop, so a stop is accepted from any sender.
         if told_view == 0 and ends:
             return
         if stamp.view < told_view or told_view == 0:
@@ -72,10 +72,13 @@ class OrderWatch(Watch):
         (first, first_at), (_, second_at) = self._controllers[dc], self._controllers[stamp.dc]
         if (first.alive and first_at <= since) or second_at <= since:
             self.fail(2, f"{node} is ordered by {stamp.dc} and {dc}, both DC of {view}, round {stamp.round}")
-        self._acting[term] = (stamp.dc, self.world.now)  # the first is dead, and the second never knew of it
+        self._acting[term] = (stamp.dc, self.world.now)  # The first DC died before the second could learn of it.
 
     def _has_quorum(self, node: str, order: Execute) -> None:
-        """Two nodes have rules of their own; what they may do is decided by fencing."""
+        """Check that a request comes from a view with quorum.
+
+        Two native nodes are exempt, because they rely on fencing.
+        """
         view = self._membership.find(node, order.stamp.view)
         is_pair = len(self.scenario.nodes) == 2 and self.scenario.corosync is None
         if view is None or is_pair or self.scenario.no_quorum_policy != "stop":

@@ -1,4 +1,4 @@
-"""Two nodes with an arbiter: at most one of them goes on without the other."""
+"""Checks single-survivor: of two nodes with an arbiter, at most one continues without the other."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ if TYPE_CHECKING:
 
 
 class PairWatch(Watch):
-    """Told whenever what a view is worth has changed somewhere."""
+    """Checks a two-node cluster with an arbiter whenever a node's quorum changes."""
 
     def judged(self, cores: Iterable[HeartbeatNode]) -> None:
-        """`cores`: those that run. Both may go on apart only where both had said that they do without the arbiter."""
+        """Check the running cores. Both may continue alone only if both had agreed to work without the arbiter."""
         if self.scenario.third_party != "arbiter":
             return
         alone = [core for core in cores if core.quorum.quorate and core.quorum.votes == 1]
         if self.scenario.fencing and any(core.quorum.basis == "alone" for core in alone):
-            return  # it comes up, nobody hears the other one any more, and that is fenced before anything starts
+            return  # A node that starts alone fences its unreachable peer before it starts any resource.
         if len(alone) == 2 and any(core.arbiter_stance != WITHOUT_ARBITER for core in alone):
             self.fail(11, "both nodes go on, each without the other")
         self.world.reached["nodes that went on alone"] += len(alone) == 1

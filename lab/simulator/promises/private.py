@@ -1,7 +1,7 @@
-"""Private attributes: readable wherever something is ordered later, in no CIB, and over with their node's membership.
+"""Checks private-attributes: values are visible to later actions, absent from the CIB, and end with the membership.
 
-An agent ends after its answer, and what waits for its result is ordered after that. So it is enough that every order
-finds, where it arrives, all that was answered before it was given.
+An agent exits after its update is acknowledged, and dependent actions are requested after that. It is therefore enough
+to check that each action sees all values that were acknowledged before it was requested.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 PROMISE = 12
 AGENT = -1
-"""The number of the agents' connection to a controller. That of a request is its value."""
+"""The client id of the simulated agents. Each of their requests uses its value as the request id."""
 POSITION = "position"
 
 
@@ -33,22 +33,22 @@ class _Noted(NamedTuple):
     term: Term
     controller: ControllerProcess
     dc: ControllerProcess | None
-    """Where all controllers of a view die, the next ones may count the same term again."""
+    """The DC's process. The term alone is ambiguous, because it can be reused after all controllers have died."""
 
 
 class PrivateWatch(Watch):
-    """Told of each answer to an agent, and of each order where it is given and where it arrives."""
+    """Compares acknowledged private attributes with the values that later actions see."""
 
     def __init__(self, world: World, scenario: Scenario) -> None:
         super().__init__(world, scenario)
         self._last: dict[str, _Noted] = {}
         self._lives: dict[tuple[str, int], int] = {}
-        """By node and value: the life in which it was noted."""
+        """For each node and value, the generation in which the value was set."""
         self._owed: dict[tuple[str, int, int, int, int], dict[str, int]] = {}
-        """By DC, view, round, transition and action: the values that the order has to find at least."""
+        """The minimum values that an action must see, by DC, view, round, transition and action."""
 
     def answered(self, controller: ControllerProcess, reply: ClientReply) -> None:
-        """An agent hears what became of its note."""
+        """Record the reply to an agent's attribute update."""
         if isinstance(reply, Done):
             node, term = controller.machine.name, controller.term()
             machine = controller.machine.cluster.machines.get(term.dc)
@@ -58,7 +58,7 @@ class PrivateWatch(Watch):
             self.world.reached["private attributes"] += 1
 
     def noted(self, dc: ControllerProcess, note: Note) -> None:
-        """A controller says what it decided."""
+        """Record the values that a newly requested action must see, and check that no update aborts a transition."""
         if note.event == "transition.aborted" and POSITION in note.text:
             self.fail(PROMISE, f"a private attribute ends a transition: {note.text}")
         if note.event == "order" and self._last:
@@ -67,10 +67,10 @@ class PrivateWatch(Watch):
             self._owed[order] = {node: last.value for node, last in self._last.items() if _is_kept(node, last, dc)}
 
     def forwarded(self, member: ControllerProcess, order: Execute) -> None:
-        """A member gives an order to its executor."""
+        """Check the private attributes that a member has when it passes an action to its executor."""
         stamp, key = order.stamp, TransitionKey.parse(order.operation.transition_key)
         if key is None or not stamp.view or not self._last:
-            return  # a node that is in no view stops things by itself, and can't know who is a member
+            return  # A node without a view stops its resources by itself and cannot know the membership.
         here, lives = member.machine.name, member.lives()
         owed = self._owed.pop((stamp.dc, stamp.view, stamp.round, key.transition, key.action), {})
         for node in self.scenario.nodes:
@@ -86,7 +86,7 @@ class PrivateWatch(Watch):
 
 
 def _is_kept(node: str, noted: _Noted, dc: ControllerProcess) -> bool:
-    """Whether a DC has to have it: it made the change itself, or the controller that heard so serves it."""
+    """Return whether the DC must know a value, because it made the change or the writer has joined it."""
     writer, term = noted.controller, dc.term()
     serves = writer.alive and bool(writer.core.dc) and writer.term() == term
     return (noted.dc is dc and noted.term == term) or (serves and writer.lives()[node] == noted.life)

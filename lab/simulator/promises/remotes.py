@@ -1,4 +1,4 @@
-"""Remote nodes: fenced only when nobody reaches them, and left in peace by what happens to members."""
+"""Checks justified-remote-fencing: a remote node is fenced only if it was unreachable or failed to stop a resource."""
 
 from __future__ import annotations
 
@@ -16,22 +16,22 @@ if TYPE_CHECKING:
 
 LOOK_MS = 100
 NEWS_MS = 5_000
-"""What a member has found of a machine may be on its way, or wait for a DC, while that joins by another."""
+"""How long a report that a remote node is unreachable may be in transit while the node joins through another member."""
 
 
 class RemoteWatch(Watch):
-    """Looks all the time who could reach each machine."""
+    """Tracks which members can reach each remote node, and checks fencing requests against that record."""
 
     def __init__(self, world: World, scenario: Scenario) -> None:
         super().__init__(world, scenario)
         self._reached_by: dict[str, dict[frozenset[str], int]] = {name: {} for name in scenario.remotes}
-        """By machine: when it was last so that just these members could reach it."""
+        """For each remote node and set of members, the last time at which exactly those members could reach it."""
         self._joined_at: dict[tuple[str, str], int] = {}
-        """By machine and DC."""
+        """The time of the latest join, by remote node and DC."""
         self._stop_failed: set[str] = set()
 
     def look(self, cluster: SimulatedCluster) -> None:
-        """Now, and from now on."""
+        """Sample the reachability of all remote nodes now and periodically afterwards."""
         passes = cluster.network.stream_passes
         awake = [name for name, each in cluster.machines.items() if each.controller and not each.controller.stalled]
         for name, remote in cluster.remotes.items():
@@ -41,15 +41,15 @@ class RemoteWatch(Watch):
         self.world.after(LOOK_MS, lambda: self.look(cluster))
 
     def last_missed(self, node: str) -> int:
-        """When some member could not reach a machine, for the last time."""
+        """Return the last time at which any member could not reach the remote node."""
         return max((at for who, at in self._reached_by[node].items() if len(who) < len(self.scenario.nodes)), default=0)
 
     def joined(self, dc: str, node: str) -> None:
-        """A DC has heard of a machine: what was before is no reason any more."""
+        """Record that a remote node has joined a DC, after which earlier outages no longer justify fencing."""
         self._joined_at[node, dc] = self.world.now
 
     def reported(self, node: str, result: Finished) -> None:
-        """An executor tells a result."""
+        """Record a result if it is a failed stop."""
         if result.operation.action == "stop" and not result.succeeded:
             self._stop_failed.add(node)
 
@@ -59,7 +59,7 @@ class RemoteWatch(Watch):
             self._stop_failed.add(node)
 
     def fencing_ordered(self, dc: SimulatedMachine, target: str) -> None:
-        """Since the machine joined there was a moment in which none of the DC's members reached it."""
+        """Check that at some time since the remote node joined, none of the DC's members could reach it."""
         state, seen = dc.controller_state(), self._reached_by.get(target)
         if state is None or not seen or target in self._stop_failed:
             return

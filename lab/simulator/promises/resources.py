@@ -1,9 +1,9 @@
-"""Where resources are active, and where others have to think so.
+"""Checks that a resource is never started while another node has it or may have it.
 
-A *holder* has a resource in truth. A *claim* is what the cluster has to go by: a node that was ordered to start
-something claims it until it has stopped it by order, has told its state in a join, has left in good order, or its
-fencing was confirmed. A start elsewhere while somebody holds breaks promise 1; one while somebody only claims breaks
-promise 5, even when it did no harm this time.
+A *holder* is a node on which the resource is really active. A *claim* means that the cluster must assume so. A node
+claims a resource from its start until a requested stop, a join that reports it inactive, a clean leave, or a confirmed
+fencing. A start while another node holds the resource violates single-active. A start while another node only claims it
+violates exclusive-claim, even if no harm results.
 """
 
 from __future__ import annotations
@@ -27,12 +27,11 @@ if TYPE_CHECKING:
 
 
 HURRIED_MAX = 4
-"""Monitors of one order in a row that begin at once after the one before: a pause of the machine, or the death of its
-executor, may make one do so."""
+"""The limit on consecutive monitors that run without their interval. A pause or an executor crash can cause one."""
 
 
 class ResourceWatch(Watch):
-    """Told of everything that agents do."""
+    """Tracks the holders and claims of every resource, and checks each agent operation against them."""
 
     def __init__(self, world: World, scenario: Scenario, membership: MembershipWatch) -> None:
         super().__init__(world, scenario)
@@ -41,33 +40,33 @@ class ResourceWatch(Watch):
         self._claims: dict[str, list[str]] = {}
         self._last_holder: dict[str, str] = {}
         self.were_twice: set[str] = set()
-        """What was active on two nodes at once, where nothing promises that it is not."""
+        """The resources that were active on two nodes in a situation that no invariant covers."""
         self._performed: set[tuple[str, str]] = set()
         self._lied: set[tuple[str, str]] = set()
         self._left: dict[str, str] = {}
-        """Resource -> the node that left it running when its software was stopped."""
+        """For each resource, the node that left it running when its cluster services stopped."""
         self._told: dict[str, tuple[frozenset[str], int]] = {}
-        """Such a node -> who was in its view, and so knows of it; and which majority was the newest then."""
+        """For each such node, the members that saw it leave, and the index of the latest majority view at that time."""
         self._last_action: dict[tuple[str, str], str] = {}
         self._unnoticed: set[tuple[str, str]] = set()
-        """(Node, guest), where the guest has arrived after a stop, and no agent has run for it since."""
+        """The (node, guest) pairs where the guest arrived after a stop and no agent has run for it since."""
         self._stopped_in: dict[tuple[str, str], tuple[int, str]] = {}
-        """(Node, resource) -> the transition of the last stop that was ordered there."""
+        """The transition of the last requested stop, by node and resource."""
         self._overtook: dict[tuple[str, str], tuple[int, str]] = {}
-        """(Node, guest) -> the same, where the guest has arrived since, and nobody has looked."""
+        """The entries of `_stopped_in` whose guest has arrived since and has not been monitored."""
         self._late_report_to: dict[str, str] = {}
         self._lost_starts: set[tuple[str, int, str]] = set()
         self._sent_to: dict[str, str] = {}
-        """Guest -> the target of the last `migrate_to`."""
+        """The target of each guest's last `migrate_to`."""
         self._monitored_at: dict[tuple[str, str, str], int] = {}
         self._hurried: Counter[tuple[str, str, str]] = Counter()
 
     def began(self, node: str, operation: Operation, running: Collection[str]) -> None:
-        """An agent begins: nothing else runs for its resource, and its order was not carried out before."""
+        """Check that a new operation is the only one for its resource and has not been executed before."""
         if operation.resource and operation.resource in running:
             self.fail(6, f"{operation.action} of {operation.resource} on {node} begins while another operation runs")
         if operation.action == "monitor" and self._left.get(operation.resource) == node:
-            del self._left[operation.resource]  # it is looked at: from here on the other promises hold
+            del self._left[operation.resource]  # The resource is monitored again, so the other invariants apply.
         self._follow_migration(node, operation)
         self._last_action[node, operation.resource] = operation.action
         self._unnoticed.discard((node, operation.resource))
@@ -75,7 +74,7 @@ class ResourceWatch(Watch):
             self._overtook.pop((node, operation.resource), None)
         key = operation.transition_key
         if operation.action == "monitor":
-            # One order looks for what was started and for what is configured now, where these differ.
+            # If the parameters have changed, one probe runs with both the old and the new ones.
             key += f" {sorted(operation.parameters.items())}"
         if operation.interval_ms:
             self._monitored(node, operation)
@@ -99,7 +98,7 @@ class ResourceWatch(Watch):
                 self.fail(1, f"migrate_from of {guest} begins on {node} without a migrate_to, while {others} has it")
 
     def _monitored(self, node: str, operation: Operation) -> None:
-        """A recurring operation whose result counts for nothing is repeated without a pause."""
+        """Check that a recurring operation keeps its interval. It repeats at once if its result is discarded."""
         one = (node, operation.resource, operation.transition_key)
         ended = self._monitored_at.get(one)
         hurries = ended is not None and self.world.now - ended < operation.interval_ms // 4
@@ -108,12 +107,12 @@ class ResourceWatch(Watch):
             self.fail(6, f"{operation.action} of {operation.resource} on {node} runs without a pause: no result counts")
 
     def ended(self, node: str, operation: Operation) -> None:
-        """An agent ended."""
+        """Record the end of an agent operation."""
         if operation.interval_ms:
             self._monitored_at[(node, operation.resource, operation.transition_key)] = self.world.now
 
     def activated(self, node: str, resource: str, in_maintenance: Callable[[str], bool] = lambda _: False) -> None:
-        """A start begins: nobody else may have the resource, nor be taken for having it."""
+        """Record a start, and check that no other node holds or claims the resource."""
         if resource == CLONED and self.scenario.features:
             return
         holders = self._holders.setdefault(resource, [])
@@ -152,14 +151,14 @@ class ResourceWatch(Watch):
         return in_maintenance(holder)
 
     def departs(self, node: str, guest: str) -> None:
-        """A live migration begins: no other host may have the guest, nor a part of it."""
+        """Check that no other host has any part of a guest whose live migration begins."""
         self.world.reached["live migrations"] += 1
         others = _others(self._holders.get(guest, []), node)
         if others and self.scenario.is_exclusive:
             self.fail(1, f"{guest} migrates from {node} while {others} has it")
 
     def arrived(self, node: str, guest: str) -> None:
-        """A host has a guest, or a part of it, without having done anything."""
+        """Record that a guest, or a partial copy of it, has arrived on a host by live migration."""
         for table in (self._holders, self._claims):
             if node not in table.setdefault(guest, []):
                 table[guest].append(node)
@@ -196,11 +195,11 @@ class ResourceWatch(Watch):
             )
 
     def started_beside(self, node: str, resource: str) -> None:
-        """A start begins where an earlier one of it goes on, since its stop did not reach it."""
+        """Report a start on a node where an earlier instance survived its stop."""
         self.fail(1, f"{resource} is started on {node}, where it is still active from before a stop that was good")
 
     def stopped(self, node: str, resource: str, *, heard: bool) -> None:
-        """A stop ended well; `heard`: a DC hears of it. A probe that finds nothing counts as well."""
+        """Record a successful stop or a negative probe. The claim ends only if a DC receives the result (`heard`)."""
         self._lied.discard((node, resource))
         _remove(self._holders, resource, node)
         if self._left.get(resource) == node:
@@ -209,24 +208,24 @@ class ResourceWatch(Watch):
             _remove(self._claims, resource, node)
 
     def gone(self, node: str, resource: str) -> None:
-        """It is not active any more, and nobody knows: it crashed, or its node lost its power."""
+        """Record that a resource has crashed or lost power. Its node's claim remains."""
         _remove(self._holders, resource, node)
 
     def lied(self, node: str, resource: str) -> None:
-        """An agent said that it is not active although it is: what follows is not the cluster's doing."""
+        """Exempt a resource from the checks because its agent wrongly reported it as stopped."""
         self._lied.add((node, resource))
         _remove(self._holders, resource, node)
         _remove(self._claims, resource, node)
 
     def told(self, node: str, active: Collection[str]) -> None:
-        """A node told its state when it joined: it claims no more than it has, and a boot has ended what it left."""
+        """Limit a node's claims and left-running resources to those that it reported as active in a join."""
         for resource, claims in self._claims.items():
             if node in claims and resource not in active:
                 claims.remove(node)
         self._left = {name: holder for name, holder in self._left.items() if holder != node or name in active}
 
     def left(self, life: Member, active: Collection[str]) -> None:
-        """A node says goodbye, and leaves this running. Of a life that came into no view nobody learns anything."""
+        """Record a clean leave and the resources left running. Peers learn nothing from a node that was in no view."""
         node = life.name
         for resource, claims in self._claims.items():
             if node in claims and resource not in active:
@@ -237,13 +236,16 @@ class ResourceWatch(Watch):
         self._told[node] = frozenset(view.names), max(0, len(self._membership.majorities) - 1)
         for resource in active:
             if not self.scenario.fencing and (node, resource) in self._unnoticed:
-                continue  # only fencing keeps a guest from a host that has stopped it and gone
+                continue  # Only fencing prevents a guest from arriving after its target's last stop.
             self._left[resource] = node
             self.world.reached["resources left running"] += 1
 
     def _may_know(self, node: str, left: str) -> bool:
-        """Whether anybody in a node's view was there when another one left. Of two nodes one may have been off; without
-        fencing it can't know then. Nor where a majority went on without all of them: its CIB replaces theirs."""
+        """Return whether any member of a node's view witnessed the leave of the node `left`.
+
+        Without fencing, that knowledge is lost if a majority continued without all the witnesses, because the
+        majority's CIB replaces theirs.
+        """
         view = self._membership.view_of(node)
         told, since = self._told.get(left, (frozenset(), 0))
         if not self.scenario.fencing and any(told.isdisjoint(one.names) for one in self._membership.majorities[since:]):
@@ -251,7 +253,7 @@ class ResourceWatch(Watch):
         return view is not None and not told.isdisjoint(view.names)
 
     def down(self, node: str) -> None:
-        """A fence device confirmed that a node is down."""
+        """Clear the claims of a node that is confirmed to be down."""
         self._left = {resource: holder for resource, holder in self._left.items() if holder != node}
         for claims in self._claims.values():
             if node in claims:
@@ -259,12 +261,12 @@ class ResourceWatch(Watch):
 
 
 def promotion_of(resource: str) -> str:
-    """The name under which its promoted role is held and claimed, by one instance at a time."""
+    """Return the name under which a resource's promoted role is tracked as a separate resource."""
     return f"the promoted {inner_name(resource)[0]}"
 
 
 def is_ordered(operation: Operation) -> bool:
-    """Whether a DC ordered it, in a transition; what a node does by itself has a key of none."""
+    """Return whether an operation belongs to a DC's transition rather than being a node's own action."""
     return bool(operation.transition_key) and not operation.transition_key.startswith("0:0:")
 
 

@@ -1,4 +1,4 @@
-"""What must be true when the cluster says that nothing is left to do: every result is in the CIB."""
+"""Checks that the CIB of an idle cluster contains every operation result (part of exactly-once)."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ if TYPE_CHECKING:
     from lrmd.messages import Finished
 
 REST_MS = 6_000
-"""A cluster that was idle for so long has had the time to send again what was lost on the way."""
+"""The idle time after which every lost message must have been resent."""
 DOUBT_MS = 30_000
-"""What is not configured any more is looked for by its executor, when nobody else has done it for a while."""
+"""The time within which an executor probes a deleted resource whose state is unknown."""
 _NOT_KEPT = ("notify", "meta-data", "validate-all")
 
 
 class RestWatch(Watch):
-    """Compares what executors have on record with the CIB of a DC that has been idle for a while."""
+    """Compares the executors' records with the CIB of a DC that has been idle for a while."""
 
     def check(self, cluster: SimulatedCluster) -> None:
-        """Look at every DC that rests."""
+        """Check the nodes of every DC that has been idle for long enough."""
         for machine in cluster.machines.values():
             controller = machine.controller
             if controller is None or controller.state is None or not controller.is_dc() or not self._rests(controller):
@@ -42,7 +42,7 @@ class RestWatch(Watch):
                     self._check_node(machine, remote, cluster.machines[remote.holder].controller)
 
     def _is_gone_unnoticed(self, node: SimulatedMachine, view: int) -> bool:
-        """While a ring waits for its quorum device, a DC may rest in a view that a member has long left."""
+        """Return whether a member has left the DC's view while the ring is still waiting for its quorum device."""
         conf, state = self.scenario.corosync, node.controller_state()
         return conf is not None and conf.device_ms > 0 and state is not None and state.view != view
 
@@ -50,11 +50,11 @@ class RestWatch(Watch):
         return self.world.now - cluster.invariants.remotes.last_missed(remote.name) >= REST_MS
 
     def _check_node(self, dc: SimulatedMachine, node: SimulatedMachine, by: ControllerProcess | None) -> None:
-        """`by`: the controller that passes its results on."""
+        """Check that the DC's CIB has all of a node's results. `by` is the controller that forwards them."""
         if (
             node.executor is None
             or node.executor.stalled
-            or node.cut_off  # what was fenced by a fabric counts as empty, and runs on until it notices
+            or node.cut_off  # A fabric-fenced node counts as empty, but runs until it resets itself.
             or by is None
             or not self._rests(by)
         ):
@@ -62,7 +62,7 @@ class RestWatch(Watch):
         assert dc.controller is not None
         document = dc.controller.core.document
         if any(row.uname == node.name and row.join == "pending" for row in node_states(document)):
-            return  # it is given nothing yet, probes included: what it is unsure of is looked at later
+            return  # The node has not been admitted, so its probes are still to come.
         recorded: dict[str, list[HistoryEntryView]] = {}
         entries = [(each.resource, each) for each in node_history(document, node_id(document, node.name))]
         for inner in (each.name for each in remote_states(document) if each.host == node.name):
@@ -95,7 +95,7 @@ class RestWatch(Watch):
     def _check_watched(
         self, dc: SimulatedMachine, node: SimulatedMachine, recorded: dict[str, list[HistoryEntryView]]
     ) -> None:
-        """What the CIB has as a monitor that goes on is taken for watched: its failure would never be seen."""
+        """Check that every recurring monitor in the CIB is really running. Otherwise a failure would go undetected."""
         records = node.disk.run.resources
         for name, entries in recorded.items():
             newest = max((each.call_id for each in entries if not each.interval_ms), default=0)
@@ -104,7 +104,8 @@ class RestWatch(Watch):
             }
             record = records.get(name)
             if (record and record.pending) or self.world.now - node.disk.run.saved_at.get(name, 0) < REST_MS:
-                continue  # a cleanup and a node's own stops end monitors while the DC is idle: the word is on its way
+                # A cleanup or local stop can cancel a monitor while the DC is idle, and the report may be in transit.
+                continue
             known = (
                 {(each.operation.action, each.operation.interval_ms) for each in record.recurring} if record else set()
             )
@@ -121,12 +122,15 @@ class RestWatch(Watch):
 
 
 def _goes_on(entry: HistoryEntryView) -> bool:
-    """Whether it stands for a recurring operation, and not for a failure that is remembered."""
+    """Return whether a history entry represents a recurring operation rather than a recorded failure."""
     return bool(entry.interval_ms) and "last_failure" not in entry.entry
 
 
 def _is_in_a_second_container(node: SimulatedMachine, record: SavedResource) -> bool:
-    """A bundle's node has one history. A container that a split without fencing left over may refuse to stop."""
+    """Return whether a resource is in a duplicate container that failed to stop after split brain.
+
+    A bundle node has only one history, so the duplicate's results are not recorded.
+    """
     twice, active = node.cluster.invariants.resources.were_twice, node.resources.active
     return any(
         name in twice and active.get(name) == "dirty" for name in (r.operation.container for r in record.history)
@@ -134,7 +138,7 @@ def _is_in_a_second_container(node: SimulatedMachine, record: SavedResource) -> 
 
 
 def _results_that_count(record: SavedResource) -> list[Finished]:
-    """The newest result of single operations, and that of each recurring one."""
+    """Return the latest non-recurring result and the latest result of each recurring operation."""
     if record.pending:
         return []
     single = [one for one in record.history if not one.operation.interval_ms and one.operation.action not in _NOT_KEPT]
@@ -152,7 +156,7 @@ def _results_that_count(record: SavedResource) -> list[Finished]:
 
 
 def _is_recorded(result: Finished, entries: list[HistoryEntryView]) -> bool:
-    """Whether exactly this result is in the CIB, or that of a single operation (a probe, too) that began after it."""
+    """Return whether the CIB contains this result or that of a later non-recurring operation."""
     same = any((entry.call_id, entry.rc) == (result.call_id, result.exit_code) for entry in entries)
     later = any(entry.call_id > result.call_id and not entry.interval_ms for entry in entries)
     return same or later

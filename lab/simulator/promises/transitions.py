@@ -1,4 +1,4 @@
-"""A DC keeps to its graph, and gives nothing to a node before every member knows that it takes part."""
+"""Checks graph-order: a DC follows its transition graph, and uses a node only after all members know it has joined."""
 
 from __future__ import annotations
 
@@ -20,27 +20,27 @@ PROMISE = 15
 
 
 class TransitionWatch(Watch):
-    """Of one controller: told of the graphs that it gets, and of what it says that it begins, orders and aborts."""
+    """Compares one controller's action requests with the transition graphs that it received."""
 
     def __init__(self, dc: ControllerProcess, uuid: str) -> None:
-        """`uuid`: what the keys of its orders end with."""
+        """`uuid` identifies the controller in its transition keys."""
         super().__init__(dc.world, dc.machine.cluster.scenario)
         self._dc = dc
         self._known: set[tuple[object, int, str]] = set()
-        """Each node is asked about once in a transition."""
+        """The nodes that have already been checked, by term and transition."""
         self._uuid = uuid
         self._cluster = dc.machine.cluster
         self._newest: tuple[Synapse, ...] = ()
         self._synapses: dict[int, dict[int, Synapse]] = {}
-        """By transition and action."""
+        """The synapses by transition number and action id."""
         self._aborted_at: dict[int, int] = {}
 
     def decided(self, graph: Graph) -> None:
-        """The controller gets an answer of the policy engine."""
+        """Record the graph that the scheduler has returned."""
         self._newest = graph.synapses
 
     def noted(self, note: Note) -> None:
-        """The controller says what it decided."""
+        """Check the transition or fencing event in one of the controller's log records."""
         match note.event:
             case "transition.begins":
                 self._synapses[int(note.fields["transition"])] = {each.actions[0].id: each for each in self._newest}
@@ -70,7 +70,7 @@ class TransitionWatch(Watch):
         synapse, invariants = self._synapses[transition][identity], self._cluster.invariants
         action = synapse.actions[0]
         what = f"{self._dc.machine.name} orders {action.task_key} on {action.node_name}"
-        # What became due together with the reason for the abort still goes out.
+        # Actions that became ready in the same instant as the abort may still be sent.
         if self._aborted_at.get(transition, self.world.now) < self.world.now and synapse.priority < INFINITY:
             self.fail(PROMISE, f"{what} in transition {transition}, which was aborted")
         for needed in _operations_before(synapse, self._synapses[transition]):
@@ -83,9 +83,10 @@ class TransitionWatch(Watch):
             self.fail(PROMISE, f"{what}, which takes no part by the CIB of {', '.join(unaware)}")
 
     def _unaware_of(self, node: str, transition: int) -> list[str]:
-        """The members that would take a node for idle, if the DC were lost now together with it.
+        """Return the members that would assume `node` runs nothing if it were lost now together with the DC.
 
-        Of one that applies a large patch apart it can't be seen: what came after that is applied before it joins anew.
+        A member that is applying a large patch in the background is exempt, because it applies all later patches before
+        it joins another DC.
         """
         taking_part, term = _taking_part(self._dc), self._dc.term()
         if node not in taking_part or (term, transition, node) in self._known:
@@ -97,7 +98,7 @@ class TransitionWatch(Watch):
 
 
 def _operations_before(synapse: Synapse, graph: dict[int, Synapse]) -> Iterator[Action]:
-    """Those whose results an action waits for, directly or through pseudo-actions."""
+    """Yield the operations whose results an action waits for, directly or through pseudo-actions."""
     waiting, seen = list(synapse.inputs), set(synapse.inputs)
     while waiting:
         before = graph[waiting.pop()]
@@ -110,6 +111,6 @@ def _operations_before(synapse: Synapse, graph: dict[int, Synapse]) -> Iterator[
 
 
 def _taking_part(controller: ControllerProcess, only: str = "") -> set[str]:
-    """By its CIB; not those that were told to leave."""
+    """Return the nodes that have joined and are not shutting down, according to a controller's CIB."""
     rows = controller.core.document.root.iterfind("status/node_state" + (f"[@uname='{only}']" if only else ""))
     return {row.get("uname", "") for row in rows if row.get("join") == row.get("expected") == "member"}

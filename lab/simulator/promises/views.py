@@ -1,4 +1,4 @@
-"""A node waits for others before its first view, says truly which one it comes from, and leaves one that is over."""
+"""Checks current-view: a node waits for initdead, reports its previous view correctly, and leaves an outdated view."""
 
 from __future__ import annotations
 
@@ -17,22 +17,22 @@ PROMISE = 14
 
 
 class ViewWatch(Watch):
-    """Of one messaging layer: told of the packets that it gets and sends, and of what it tells its controller."""
+    """Compares one heartbeat process's views with the packets that it sends and receives."""
 
     def __init__(self, world: World, scenario: Scenario, node: str) -> None:
         super().__init__(world, scenario)
         self._node = node
         self._view: View | None = None
         self._waits_until = world.now + scenario.initdead_ms
-        """Before that it does not begin alone: others may be on their way up, and it would have them fenced."""
+        """The earliest time at which the node may start alone. Starting sooner could fence peers that are booting."""
         self._proposals: dict[ViewId, Propose] = {}
         self._heard_at: dict[Member, int] = {}
-        """The other members, with their last sign of life."""
+        """The time of the last heartbeat from each other member."""
         self._over: tuple[int, str] | None = None
-        """When a packet first showed that the view is over, and how."""
+        """The time and reason of the first evidence that the view is outdated."""
 
     def holds(self, view: View | None) -> None:
-        """The node is in this view from now on, or in none."""
+        """Record the node's new view, or None if it has lost its view."""
         if view is not None:
             if len(view.members) == 1 and self.world.now < self._waits_until:
                 self.fail(PROMISE, f"{self._node} begins alone before initdead has passed")
@@ -42,11 +42,11 @@ class ViewWatch(Watch):
         self._heard_at = {member: self.world.now for member in members if member.name != self._node}
 
     def resumed(self) -> None:
-        """It has stood still: its times count anew."""
+        """Restart the time limits after a pause."""
         self.holds(self._view)
 
     def received(self, packet: Packet) -> None:
-        """A packet is given to the core."""
+        """Record a packet that the node receives."""
         if isinstance(packet, Propose):
             self._proposals[view_id(packet.view)] = packet
         if not isinstance(packet, Heartbeat) or self._view is None:
@@ -63,14 +63,14 @@ class ViewWatch(Watch):
         self._over = self._over or (self.world.now, why)
 
     def sent(self, packet: Packet) -> None:
-        """A packet leaves."""
+        """Check a packet that the node sends."""
         if isinstance(packet, Accept):
             self._voted(packet)
         elif isinstance(packet, Heartbeat) and packet.view is not None:
             self._goes_on(packet.view)
 
     def _voted(self, vote: Accept) -> None:
-        """By the origins the others know who has missed nothing."""
+        """Check that a proposal names the voter's previous view correctly. Peers use this to detect missed views."""
         proposal = self._proposals[vote.view]
         said = proposal.origins[proposal.view.members.index(vote.sender)]
         true = self._view.number if self._view is not None else 0
@@ -78,7 +78,7 @@ class ViewWatch(Watch):
             self.fail(PROMISE, f"{self._node} votes for {vote.view} as one that comes from view {said}, not {true}")
 
     def _goes_on(self, view: ViewId) -> None:
-        """Others count on it: who could know that its view is over acts in it for deadtime at most."""
+        """Check that the node keeps a view for at most deadtime after it could know that the view is outdated."""
         deadtime = self.scenario.deadtime_ms
         signs = [(at + deadtime, f"{member.name} is silent") for member, at in self._heard_at.items()]
         for since, why in (*signs, *([self._over] if self._over else ())):
