@@ -40,33 +40,37 @@ PROGRESS_S = 300
 
 def main() -> int:
     """Return 0 if no seed violated an invariant and the seeds covered all required events."""
-    parser = argparse.ArgumentParser(prog="python -m lab.simulator", description="Seeds of the cluster simulator.")
-    parser.add_argument("--seed", type=int, help="run this seed only, and show its trace with --verbose")
-    parser.add_argument("--seeds", type=int, default=100, help="how many fresh seeds (default 100)")
+    parser = argparse.ArgumentParser(
+        prog="python -m lab.simulator", description="Simulate clusters under random faults."
+    )
+    parser.add_argument("--seed", type=int, help="run only this seed; add --verbose to print its trace")
+    parser.add_argument("--seeds", type=int, default=100, help="number of random seeds to run (default: 100)")
     kinds = parser.add_mutually_exclusive_group()
     for option, among, what in (
-        ("--many", OF_MANY, "3 to 30 nodes that stand still now and then"),
-        ("--combined", COMBINED, "the campaign, which combine all features"),
-        ("--corosync", ON_COROSYNC, "the second engine, on a played Corosync"),
-        ("--histories", OF_HISTORIES, "clients that write and read at the same time"),
+        ("--many", OF_MANY, "3 to 30 nodes that stall occasionally"),
+        ("--combined", COMBINED, "random combinations of all features"),
+        ("--corosync", ON_COROSYNC, "a simulated Corosync as the cluster stack"),
+        ("--histories", OF_HISTORIES, "concurrent clients that write and read the CIB"),
     ):
-        kinds.add_argument(option, dest="among", action="store_const", const=among, help=f"seeds of {what}")
+        kinds.add_argument(option, dest="among", action="store_const", const=among, help=f"run seeds with {what}")
     for option, feature, what in (
         ("--journeys", "migration", "live migration"),
         ("--remotes", "remote", "remote nodes"),
     ):
         kinds.add_argument(
-            option, dest="feature", action="store_const", const=feature, help=f"combined seeds with {what}"
+            option, dest="feature", action="store_const", const=feature, help=f"run combined seeds with {what}"
         )
-    parser.add_argument("--seconds", type=float, help="stop after this time, whatever --seeds says")
-    parser.add_argument("--jobs", type=int, default=2, help="processes (default 2)")
+    parser.add_argument("--seconds", type=float, help="start no new seed after this many seconds")
+    parser.add_argument("--jobs", type=int, default=2, help="number of parallel processes (default: 2)")
     parser.add_argument("--verbose", action="store_true", help="print the trace")
-    parser.add_argument("--record", type=Path, help="keep each result in this file; those that it has count as done")
+    parser.add_argument(
+        "--record", type=Path, help="append results to this file; results already in it count towards --seeds"
+    )
     options = parser.parse_args()
     if options.seed is not None:
         result = run_seed(options.seed, verbose=options.verbose)
         sys.stdout.write("".join(f"{line}\n" for line in result.lines))
-        sys.stdout.write(f"seed {result.seed}: {result.broken or 'all promises held'} (trace {result.digest})\n")
+        sys.stdout.write(f"seed {result.seed}: {result.broken or 'all invariants held'} (trace {result.digest})\n")
         return 1 if result.broken else 0
     results = recorded(options.record) if options.record else []
     count = max(0, options.seeds - len(results))
@@ -122,7 +126,7 @@ def run_many(seeds: Iterable[int], jobs: int, seconds: float | None, record: Pat
                     sys.stderr.write(told(result))
             if time.monotonic() > next_word:
                 next_word = time.monotonic() + PROGRESS_S
-                sys.stderr.write(f"{len(results)} seeds done, {len(failures(results))} broke a promise\n")
+                sys.stderr.write(f"{len(results)} seeds done, {len(failures(results))} failed\n")
 
 
 def collect_seldom() -> None:
@@ -176,7 +180,7 @@ def summary(results: list[SeedResult]) -> str:
 def told(broken: SeedResult) -> str:
     """Describe a failed seed and the command that replays it."""
     again = f".venv/bin/python -m lab.simulator --seed {broken.seed} --verbose"
-    return f"seed {broken.seed}: {broken.broken}\n  see it again: {again}\n"
+    return f"seed {broken.seed}: {broken.broken}\n  to replay it, run: {again}\n"
 
 
 if __name__ == "__main__":

@@ -32,7 +32,7 @@ COVERED = {
     "hit": "kinds of faults",
     "struck": "states in which a daemon was killed or stopped",
     "step": f"of the {len(STEPS)} steps of the controller's state machine",
-    "note": "kinds of notes of the cores",
+    "note": "kinds of log events",
     "lost datagram": "kinds of datagrams lost",
     "lost message": "kinds of messages between controllers lost",
     "request": "",
@@ -105,10 +105,17 @@ _BEGINNINGS = tuple(f"{each} " for each in COVERED)
 def main() -> int:
     """Run the campaign, and return 1 if a seed has failed on this version."""
     parser = argparse.ArgumentParser(prog="python -m lab.simulator.campaign", description=__doc__.splitlines()[0])
-    parser.add_argument("--faults", type=int, default=GOAL, help=f"the goal for this version (default {GOAL})")
-    parser.add_argument("--seconds", type=float, default=float("inf"), help="begin no seed after this time")
-    parser.add_argument("--jobs", type=int, default=2, help="processes (default 2)")
-    parser.add_argument("--file", type=Path, default=FILE, help=f"the sums (default {FILE.relative_to(ROOT)})")
+    parser.add_argument(
+        "--faults", type=int, default=GOAL, help=f"number of faults that this version must pass (default: {GOAL})"
+    )
+    parser.add_argument("--seconds", type=float, default=float("inf"), help="start no new seed after this many seconds")
+    parser.add_argument("--jobs", type=int, default=2, help="number of parallel processes (default: 2)")
+    parser.add_argument(
+        "--file",
+        type=Path,
+        default=FILE,
+        help=f"file that stores the campaign's progress (default: {FILE.relative_to(ROOT)})",
+    )
     options = parser.parse_args()
     try:
         campaign = read(options.file)

@@ -209,7 +209,7 @@ class SimulatedCluster:
             if state is None or state.members != everyone:
                 return f"{name} sees {state.members if state else 'no view'}"
             if not state.idle:
-                return f"{name} says {state.fsa_state}, not idle"
+                return f"{name} is not idle (state {state.fsa_state})"
         if len({state.dc for state in states.values() if state is not None}) != 1:
             return "the nodes do not agree on a DC"
         dc = self.dc()
@@ -217,14 +217,14 @@ class SimulatedCluster:
         assert dc.controller is not None
         document = dc.controller.core.document
         if held := [row.uname for row in node_states(document) if row.join == "pending"]:
-            return f"{', '.join(held)} is given nothing yet"
+            return f"{', '.join(held)} has not been admitted yet"
         if unowned := [name for name, remote in self.remotes.items() if not remote.owner]:
-            return f"{', '.join(unowned)} is not connected to"
+            return f"{', '.join(unowned)} is not connected"
         return self._missing_resources(document)
 
     def _missing_resources(self, document: Document) -> str:
         if deleted := set(self.clients.expected_resources()) - {entry.id for entry in resources(document)}:
-            return f"{', '.join(deleted)} is to be configured again"
+            return f"{', '.join(deleted)} is missing from the configuration"
         for name in self.clients.expected_resources():
             holders = [machine.name for machine in self.all_machines.values() if name in machine.resources.active]
             if len(holders) != 1:
@@ -241,4 +241,6 @@ class SimulatedCluster:
             unsure = {node for node in said - holders if controller.unsure(name, node)}
             if said - unsure != holders:
                 member = controller.machine.name
-                self.invariants.rest.fail(6, f"{name} is active on {sorted(holders)}, the CIB of {member} says {said}")
+                self.invariants.rest.fail(
+                    6, f"{name} is active on {sorted(holders)}, but the CIB of {member} lists {said}"
+                )

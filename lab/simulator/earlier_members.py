@@ -55,7 +55,7 @@ def earlier_members(*names: str) -> AbstractContextManager[None]:
         said = message.message if isinstance(message, OfFencer) else message
         me = controller._me  # noqa: SLF001
         if me in names and sender not in names and isinstance(said, _SINCE):
-            raise AssertionError(f"{me} of release 0.1 can't read the {type(said).__name__} of {sender}")
+            raise AssertionError(f"{me} runs release 0.1 and cannot decode {type(said).__name__} from {sender}")
         if isinstance(message, JoinAck) and (me in names or sender in names):
             message = JoinAck(message.term)
         heard(controller, sender, message)

@@ -85,11 +85,11 @@ def main() -> int:
     """Search for seeds, and return 0 if every mutation is detected."""
     parser = argparse.ArgumentParser(prog="python -m lab.simulator.mutations", description=__doc__)
     parser.add_argument("file", type=Path)
-    parser.add_argument("--seeds", type=int, default=2000, help="for each mutation at most (default 2000)")
-    parser.add_argument("--jobs", type=int, default=2, help="processes (default 2)")
-    parser.add_argument("--only", default="", metavar="WORDS", help="those that have these words in name or file")
-    parser.add_argument("--histories", action="store_true", help="look in seeds of clients that write and read")
-    parser.add_argument("--combined", action="store_true", help="look in the seeds of the campaign")
+    parser.add_argument("--seeds", type=int, default=2000, help="maximum seeds per mutation (default: 2000)")
+    parser.add_argument("--jobs", type=int, default=2, help="number of parallel processes (default: 2)")
+    parser.add_argument("--only", default="", metavar="WORDS", help="select mutations whose name or file has this text")
+    parser.add_argument("--histories", action="store_true", help="search the seeds with concurrent CIB clients")
+    parser.add_argument("--combined", action="store_true", help="search the combined seeds")
     options = parser.parse_args()
     mutations, chance = read(options.file), random.Random(0)
     family = COMBINED if options.combined else OF_HISTORIES if options.histories else None
@@ -111,7 +111,7 @@ def main() -> int:
                     sys.stdout.flush()
                 _write(options.file, mutations)
     unseen = {name: each for name, each in chosen.items() if each.seed is None}
-    sys.stdout.write("".join(f"not seen in {each.tried} seeds: {name}\n" for name, each in unseen.items()))
+    sys.stdout.write("".join(f"not detected in {each.tried} seeds: {name}\n" for name, each in unseen.items()))
     return 1 if unseen else 0
 
 

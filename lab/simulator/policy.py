@@ -50,10 +50,10 @@ class PolicyProcess:
                 return Scheduled(wanted.request, graph, notes, plans, topics)
             case Refused(_, reason, is_invalid):
                 if not is_invalid:
-                    self._watch.fail(3, f"{self._node}: the policy engine's document is not the controller's: {reason}")
+                    self._watch.fail(3, f"{self._node}: the scheduler's CIB differs from the controller's: {reason}")
                 return ScheduleFailed(wanted.request, reason)
             case other:
-                raise AssertionError(f"{other} answers no question for a decision")
+                raise AssertionError(f"unexpected reply from the scheduler: {other}")
 
     def _tell(self, request: WorkerRequest) -> bytes | None:
         assert self._worker is not None

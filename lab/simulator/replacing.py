@@ -32,7 +32,7 @@ def _replaceable(owner: object, name: str, wrong: Wrong) -> object:
     """Return the original function, after checking that `wrong` accepts its shortest and longest calls."""
     original = vars(owner).get(name)
     if not callable(original):
-        raise NothingToReplace(f"{owner} has no function {name} of its own")
+        raise NothingToReplace(f"{owner} does not define the function {name}")
     parameters = signature(original).parameters.values()
     needed = [one for one in parameters if one.default is Parameter.empty]
     try:
@@ -40,5 +40,5 @@ def _replaceable(owner: object, name: str, wrong: Wrong) -> object:
             by_name = {one.name: None for one in call if one.kind is Parameter.KEYWORD_ONLY}
             signature(wrong).bind(*[None for one in call if one.kind is not Parameter.KEYWORD_ONLY], **by_name)
     except TypeError as error:
-        raise NothingToReplace(f"{name} of {owner} is called in another way: {error}") from error
+        raise NothingToReplace(f"{name} of {owner} has a different signature: {error}") from error
     return original

@@ -110,7 +110,7 @@ def run_seed(seed: int, *, verbose: bool = False) -> SeedResult:
         broken, promise = str(error), error.number
     except Exception as error:
         # An exception in a core would crash its daemon. Here it ends the run and is reported with the seed.
-        broken = f"the code failed at {world.now / 1000:.3f} s: {error!r}"
+        broken = f"unhandled exception at {world.now / 1000:.3f} s: {error!r}"
         if verbose:
             raise
     world.reached["seeds"] += 1

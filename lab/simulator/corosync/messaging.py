@@ -126,7 +126,9 @@ class GroupProcess(LayerProcess[CorosyncNode]):
     def _says_goodbye(self) -> None:
         assert self.core.me is not None
         if self.machine.executor is not None:
-            self._cluster.group_watch.fail(19, f"V5: {self.machine.name} says goodbye while its executor runs")
+            self._cluster.group_watch.fail(
+                19, f"V5: {self.machine.name} announces its leave while its executor is running"
+            )
         self._cluster.invariants.resources.left(self.core.me, self.machine.resources.active)
 
     def _join(self) -> None:

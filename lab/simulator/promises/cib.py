@@ -80,9 +80,9 @@ class CibWatch(Watch):
         nodes = len(self.scenario.nodes)
         is_half = 2 * kept_on == nodes and (nodes == 2 or self.scenario.corosync is not None) and not all_served
         if 2 * kept_on <= nodes and not is_half:
-            self.fail(4, f"{mark} is acknowledged as kept on {kept_on} of {nodes} nodes")
+            self.fail(4, f"{mark} was acknowledged with copies on only {kept_on} of {nodes} nodes")
         if disks < kept_on or not kept_on:
-            self.fail(4, f"{mark} is acknowledged as kept on {kept_on} nodes, but is on {disks} disks")
+            self.fail(4, f"{mark} was acknowledged with copies on {kept_on} nodes, but is on {disks} disks")
         self._acknowledged[mark] = Acknowledged(self.world.now, kept_on)
         self.world.reached["acknowledged changes"] += 1
 
@@ -101,7 +101,11 @@ class CibWatch(Watch):
         if point.version.configuration == document.version.configuration:
             self._behind_since.pop(machine.name, None)
         elif now - max(self._behind_since.setdefault(machine.name, now), controller.store_until) > BEHIND_MS:
-            self.fail(4, f"{machine.name} has version {document.version}, on disk {point.version}, and does not write")
+            self.fail(
+                4,
+                f"{machine.name} has version {document.version} in memory and {point.version} on disk, but "
+                "is not saving it",
+            )
 
     def kept_aside(self, document: bytes) -> None:
         """Record a diverged CIB that a node has saved as a conflicting copy."""
@@ -122,8 +126,8 @@ class CibWatch(Watch):
                 continue
             self.fail(
                 4,
-                f"{mark}, acknowledged at {acknowledged.at_ms / 1000:.3f} s as kept on {acknowledged.kept_on} nodes, "
-                f"is missing in the CIB that {node} decides by in {view_names}",
+                f"{mark}, acknowledged at {acknowledged.at_ms / 1000:.3f} s with copies on "
+                f"{acknowledged.kept_on} nodes, is missing from the CIB of {node} (members: {view_names})",
             )
 
     def _may_be_aside(self, mark: str, acknowledged: Acknowledged) -> bool:

@@ -52,7 +52,10 @@ class ExecutorWatch(Watch):
         calls = {result.call_id for result in told}
         for result in (each for record in saved.values() for each in record.unacknowledged):
             if result.call_id not in calls:
-                self.fail(PROMISE, f"{node} keeps call {result.call_id} of {result.operation.resource} to itself")
+                self.fail(
+                    PROMISE,
+                    f"{node} does not resend the result of call {result.call_id} of {result.operation.resource}",
+                )
 
     def taken(self, node: str, operation: Operation) -> None:
         """Record that an executor has accepted an operation."""
@@ -65,4 +68,4 @@ class ExecutorWatch(Watch):
     def began(self, node: str, operation: Operation) -> None:
         """Check that no recurring monitor runs after a stop, where it would report a false failure."""
         if operation.interval_ms and operation.transition_key not in self._monitors.get((node, operation.resource), ()):
-            self.fail(PROMISE, f"{node} goes on watching {operation.resource} after its stop was ordered")
+            self.fail(PROMISE, f"{node} still monitors {operation.resource} after its stop was requested")

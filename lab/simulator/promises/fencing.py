@@ -79,7 +79,7 @@ class FencingWatch(Watch):
             and done.boot == target.boots
             and self._knows(by, target.name, done)
         ):
-            text = f"{by.name} has {target.name} fenced again, which {done.by.name} had fenced, and which is off since"
+            text = f"{by.name} fences {target.name} again, although it has been off since {done.by.name} fenced it"
             self.fail(9, text)
         life = target.messaging if _sees(by, target) else None
         reset = _Reset(by, by.controller, by.executor, self.world.now, target.boots, life, _last_seen(by, target.name))
@@ -126,13 +126,17 @@ class FencingWatch(Watch):
         for reset in self._under_way.get(target, ()):
             known = self.world.now - reset.began >= KNOWN_MS and reset.is_awaited and _together(dc, reset.by)
             if known and reset.by is not dc and self.tells_of_resets(reset.by):
-                self.fail(9, f"{dc.name} has {target} fenced, at which {reset.by.name} has been since {reset.began} ms")
+                self.fail(
+                    9,
+                    f"{dc.name} requests fencing of {target}, which {reset.by.name} has been fencing since "
+                    f"{reset.began} ms",
+                )
 
     def start_ordered(self, dc: SimulatedMachine, node: SimulatedMachine) -> None:
         """Check that a DC starts nothing on a rebooted node that the DC itself is still fencing."""
         for reset in self._under_way.get(node.name, ()):
             if reset.by is dc and reset.is_awaited and reset.boot < node.boots and self.tells_of_resets(dc):
-                self.fail(9, f"{dc.name} orders a start on {node.name}, whose reset it began at {reset.began} ms")
+                self.fail(9, f"{dc.name} requests a start on {node.name}, which it began to fence at {reset.began} ms")
 
     def tells_of_resets(self, _machine: SimulatedMachine) -> bool:
         """Return whether a member reports its pending fencing operations when it joins. Release 0.1 does not."""
@@ -144,7 +148,7 @@ class FencingWatch(Watch):
         for reset in self._under_way.get(node.name, ()):
             alive = reset.controller is not None and reset.controller is reset.by.controller
             if alive and self.world.now - reset.began >= KNOWN_MS and _together(node, reset.by):
-                text = f"something is started on {node.name}, whose reset by {reset.by.name} began at {reset.began} ms"
+                text = f"a resource is started on {node.name}, which {reset.by.name} began to fence at {reset.began} ms"
                 self.fail(9, text)
 
 

@@ -75,7 +75,7 @@ class GroupWatch(Watch):
         if len({watch.view for watch in self.nodes.values()}) > 1:
             return "the nodes are not in one view"
         if any(watch.proposed > watch.newest for watch in self.nodes.values()):
-            return "a view that was proposed is not agreed on"
+            return "a proposed view has not been agreed"
         return "a view has just been installed" if self.world.now - self.changed_at < STAYS_MS else ""
 
     def _look(self) -> None:
@@ -89,8 +89,8 @@ class GroupWatch(Watch):
             elif waiting and one.holds(number) and other.holds(number):
                 since = max(waiting[0][0], one.runs_since, other.runs_since)
                 if self.world.now - since > bound:
-                    text = f"M3: what {sender.name} sent to {receiver.name} at {since} ms is not delivered"
-                    self.fail(PROMISE, f"{text}, and view {number} goes on")
+                    text = f"M3: the message that {sender.name} sent to {receiver.name} at {since} ms was not delivered"
+                    self.fail(PROMISE, f"{text}, but view {number} continues")
 
 
 class NodeWatch:
@@ -186,18 +186,18 @@ class NodeWatch:
     def _says(self, standing: Standing, on_disk: DurableState) -> None:
         life = self._me = standing.sender
         if life.generation > on_disk.generation or self._all.lives.setdefault(life, self) is not self:
-            self._fail("V3", f"speaks as life {life.generation}, which is not on its disk, or was lived before")
+            self._fail("V3", f"uses generation {life.generation}, which is not on its disk or was used before")
         if life.generation <= self._over:
-            self._fail("V7", f"speaks as life {life.generation}, which a pause has ended")
+            self._fail("V7", f"uses generation {life.generation}, which a pause has ended")
         if (proposal := standing.proposal) is not None:
             self.proposed = proposal.number
             first = self._all.proposals.setdefault((self._name, proposal.number), (life, proposal))
             if proposal.number > on_disk.voted or first != (life, proposal):
-                self._fail("V2", f"proposes {proposal.number}, which is not on its disk, or a second time")
+                self._fail("V2", f"proposes view {proposal.number}, which is not on its disk or was proposed before")
 
     def _holds(self, view: View | None) -> None:
         if self._told_executor != (number := 0 if view is None else view.number):
-            self._fail("V8", f"tells its controller of view {number} before its executor")
+            self._fail("V8", f"reports view {number} to its controller before its executor")
         self.view, self.newest, self._all.changed_at = view, max(self.newest, number), self._world.now
 
     def _installs(self, message: ViewInstalled) -> None:
@@ -219,9 +219,9 @@ class NodeWatch:
         between = [each for each in self._all.installed.get(member, ()) if before.number < each.number < view.number]
         was_away = member not in view.members or any(self._me not in each.members for each in between)
         if was_away and member.name not in (*message.left, *message.lost):
-            self._fail("V4", f"installs view {view.number}, and does not tell that {member.name} was away")
+            self._fail("V4", f"installs view {view.number} without reporting the absence of {member.name}")
         if member.name in message.left and member not in self._all.goodbyes:
-            self._fail("V5", f"says that {member.name} has left, which said no goodbye")
+            self._fail("V5", f"reports that {member.name} left cleanly, although it sent no leave announcement")
         if member not in view.members and member not in self._all.goodbyes:
             other = self._all.lives[member]
             if other.view is not None and {member, self._me} <= set(other.view.members):
@@ -237,7 +237,7 @@ class NodeWatch:
             return
         left_ms = max(at, self.runs_since, self._agreeing_since) + self._all.dropped_ms - self._world.now
         if left_ms < 0:
-            self._fail("V6", f"is still in view {number}, which {by} left without it at {at} ms")
+            self._fail("V6", f"is still in view {number}, although {by} excluded it at {at} ms")
         self._world.after(left_ms + 1, lambda: self.is_dropped(number, by, at))
 
     def _judges(self, quorum: Quorum) -> None:
@@ -251,7 +251,7 @@ class NodeWatch:
 
     def _delivers(self, message: Delivered) -> None:
         if self.view is None or message.view != self.view.number or message.sender not in self.view.members:
-            self._fail("M1", f"gets a message of {message.sender} in view {message.view}, and is in {self.view}")
+            self._fail("M1", f"receives a message from {message.sender} for view {message.view} while in {self.view}")
         waiting = self._all.under_way.get((message.sender, self._me, message.view))
         if not waiting or waiting.popleft()[1] != message.payload:
-            self._fail("M2", f"gets a message that is not the next one of {message.sender} in view {message.view}")
+            self._fail("M2", f"receives a message from {message.sender} out of order in view {message.view}")

@@ -65,25 +65,31 @@ def wrong_writes(writes: Sequence[Write], end: Entries, is_kept_aside: Callable[
     """The most recently requested write among the entries so far."""
     for before, entry in pairwise(end):
         if not possible[entry]:
-            yield f"{entry} is in force, although each write of it was refused"
+            yield f"{entry} is in the final list, although every write of it was refused"
             continue
         if all(write.after not in ("", before) for write in possible[entry]):
-            yield f"{entry} was to follow {possible[entry][0].after} only, and follows {before}"
+            yield f"{entry} was conditional on following {possible[entry][0].after}, but follows {before}"
         first = min(possible[entry], key=lambda write: write.asked)
         newest = first if newest is None or first.asked > newest.asked else newest
         if any(_lasts(write) and write.answered < newest.asked for write in possible[entry]):
-            yield f"{entry} was acknowledged before {newest.entry} was asked for, and comes after it"
+            yield f"{entry} was acknowledged before {newest.entry} was requested, but comes after it"
     for write in writes:
         if write.outcome != "acknowledged":
             continue
         fits = write.found == end[: len(write.found)] and (write.entry in write.found or not write.found)
         if write.alone and not (fits and write.entry in places):
             if not is_kept_aside(write.entry):
-                yield f"{write.entry}, which {write.node} acknowledged alone, is neither in force nor kept aside"
+                yield (
+                    f"{write.entry}, which {write.node} acknowledged alone, is in neither the final list nor "
+                    "a conflicting copy"
+                )
         elif write.entry not in places:
-            yield f"{write.entry} was acknowledged at {write.node}, and is lost"
+            yield f"{write.entry} was acknowledged on {write.node}, but is lost"
         elif not fits:
-            yield f"the write of {write.entry} found {write.found[-3:]} at the end of the list, which never lasted"
+            yield (
+                f"the write of {write.entry} returned a list ending in {write.found[-3:]}, which does not "
+                "match the final list"
+            )
 
 
 def wrong_reads(writes: Sequence[Write], reads: Sequence[Read]) -> Iterator[str]:
@@ -91,7 +97,7 @@ def wrong_reads(writes: Sequence[Write], reads: Sequence[Read]) -> Iterator[str]
     lasting = [write for write in writes if _lasts(write)]
     last: dict[int, Read] = {}
     for read in reads:
-        who = f"client {read.client} reads at {read.node}"
+        who = f"client {read.client} on {read.node} reads"
         before, last[read.client] = last.get(read.client), read
         if before is None or (before.node, before.controller) != (read.node, read.controller):
             before = None
@@ -100,14 +106,14 @@ def wrong_reads(writes: Sequence[Write], reads: Sequence[Read]) -> Iterator[str]
             is_own = write.client == read.client and write.node == read.node and write.answered < read.at
             is_due = read.joined or (before is not None and write.answered > before.at)
             if is_own and is_due and write.entry not in found:
-                yield f"{who} a list without {write.entry}, which was acknowledged to it there"
+                yield f"{who} a list without its own acknowledged write {write.entry}"
         if before is None:
             continue
         if read.kept_aside == before.kept_aside:
             if read.version < before.version or read.found[: len(before.found)] != before.found:
                 yield f"{who} version {read.version} {read.found[-2:]} after {before.version} {before.found[-2:]}"
         elif gone := {w.entry for w in lasting if w.answered < before.at} & (set(before.found) - found):
-            yield f"{who} a list without {min(gone)}, which it has read there after it was acknowledged"
+            yield f"{who} a list without {min(gone)}, an acknowledged entry that it had read before"
 
 
 def _lasts(write: Write) -> bool:

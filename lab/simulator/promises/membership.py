@@ -38,9 +38,9 @@ class MembershipWatch(Watch):
         """Check that a packet's generation and vote are on disk and were not used by another process."""
         generation = packet.sender.generation
         if generation > on_disk.generation:
-            self.fail(3, f"{node} speaks as life {generation}, but its disk only knows of {on_disk.generation}")
+            self.fail(3, f"{node} uses generation {generation}, but has only {on_disk.generation} on disk")
         if self._lives.setdefault((node, generation), process) != process:
-            self.fail(3, f"{node} lives its life {generation} a second time")
+            self.fail(3, f"{node} reuses generation {generation}")
         if isinstance(packet, Accept):
             self._voted(node, packet.view, on_disk)
         elif isinstance(packet, Propose):
@@ -48,7 +48,7 @@ class MembershipWatch(Watch):
 
     def _voted(self, node: str, view: ViewId, on_disk: DurableState) -> None:
         if view.number > on_disk.voted:
-            self.fail(3, f"{node} votes for view {view.number}, but its disk only knows of {on_disk.voted}")
+            self.fail(3, f"{node} votes for view {view.number}, but has only {on_disk.voted} on disk")
         other = self._votes.setdefault((node, view.number), view.coordinator)
         if other != view.coordinator:
             self.fail(3, f"{node} votes twice for view {view.number}: for {other} and for {view.coordinator}")
@@ -71,7 +71,7 @@ class MembershipWatch(Watch):
         if known != view:
             self.fail(3, f"two views are called {name}: {known} and {view} (on {node})")
         if node not in view.names:
-            self.fail(3, f"{node} installs view {view.number}, in which it is not: {view.names}")
+            self.fail(3, f"{node} installs view {view.number} without being one of its members: {view.names}")
         if self.is_majority(view):
             self._met_majority.update(view.members)
         newest = self._newest.get(node, 0)
@@ -88,9 +88,9 @@ class MembershipWatch(Watch):
         """
         view = self._view_of.get(life.name)
         if quorum.basis == "majority" and (view is None or not self.is_majority(view)):
-            self.fail(2, f"{life.name} takes {view} for a majority")
+            self.fail(2, f"{life.name} wrongly treats {view} as a majority")
         if quorum.config_writes and life not in self._met_majority:
-            self.fail(4, f"{life.name} may change the configuration, and has not met a majority in this life")
+            self.fail(4, f"{life.name} allows configuration changes, but has not been in a majority since it started")
 
     def judged_on_corosync(self, life: Member, quorum: Quorum) -> None:
         """Check a node's quorum state on Corosync.
@@ -101,11 +101,13 @@ class MembershipWatch(Watch):
         if quorum.quorate:
             self._had_quorum.add(view)
         if quorum.basis == "majority" and not self.is_majority(view):
-            self.fail(2, f"{life.name} takes {view} for a majority")
+            self.fail(2, f"{life.name} wrongly treats {view} as a majority")
         if quorum.config_writes and not self.is_majority(view):
             self.world.reached["halves that could write"] += 1
             if 2 * len(view.members) < self.size or self._wrote.isdisjoint(view.members):
-                self.fail(4, f"{life.name} may change the configuration in {view}, which took over from no majority")
+                self.fail(
+                    4, f"{life.name} allows configuration changes in {view}, which does not descend from a majority"
+                )
         if quorum.config_writes:
             self._wrote.add(life)
 

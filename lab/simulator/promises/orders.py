@@ -36,7 +36,7 @@ class OrderWatch(Watch):
     def forwarded(self, node: str, order: Execute | Cancel | Forget, serves: str) -> None:
         """Check that a member forwards requests only from its own DC, which is `serves` (empty if it has none)."""
         if order.stamp.view and serves not in ("", order.stamp.dc):
-            self.fail(2, f"{node}, which serves {serves}, carries out an order of {order.stamp.dc}: {order.stamp}")
+            self.fail(2, f"{node} follows the DC {serves}, but executes a request from {order.stamp.dc}: {order.stamp}")
 
     def taken(self, node: str, order: Execute | Cancel | Forget, told_view: int) -> None:
         """Check a request that an executor accepts. `told_view` is the executor's current view number, or 0."""
@@ -44,16 +44,16 @@ class OrderWatch(Watch):
         ends = not isinstance(order, Execute) or order.operation.action == "stop"
         if stamp.view == 0:
             if not ends:
-                self.fail(2, f"{node} starts something that no DC ordered: {order}")
+                self.fail(2, f"{node} runs an action that no DC requested: {order}")
             return
         # Without a view, all resources must stop, so a stop is accepted from any sender.
         if told_view == 0 and ends:
             return
         if stamp.view < told_view or told_view == 0:
-            self.fail(2, f"{node} takes an order of view {stamp.view} in view {told_view}: {order}")
+            self.fail(2, f"{node} accepts a request from view {stamp.view} in view {told_view}: {order}")
         newest = self._newest.setdefault(node, stamp)
         if (stamp.view, stamp.round) < (newest.view, newest.round):
-            self.fail(2, f"{node} takes an order of {stamp} after one of {newest}")
+            self.fail(2, f"{node} accepts a request from {stamp} after one from {newest}")
         self._newest[node] = stamp
         self._is_of_the_only_dc(node, stamp)
         if isinstance(order, Execute) and order.operation.action not in ENDS:
@@ -62,16 +62,16 @@ class OrderWatch(Watch):
     def _is_of_the_only_dc(self, node: str, stamp: OrderStamp) -> None:
         view = self._membership.find(node, stamp.view)
         if view is None:
-            self.fail(2, f"{node} takes an order of a view in which it never was: {stamp}")
+            self.fail(2, f"{node} accepts a request from a view of which it was never a member: {stamp}")
         if stamp.dc not in view.names:
-            self.fail(2, f"{node} takes an order of {stamp.dc}, which is not in {view}")
+            self.fail(2, f"{node} accepts a request from {stamp.dc}, which is not in {view}")
         term = (view_id(view), stamp.round)
         dc, since = self._acting.setdefault(term, (stamp.dc, self.world.now))
         if dc == stamp.dc:
             return
         (first, first_at), (_, second_at) = self._controllers[dc], self._controllers[stamp.dc]
         if (first.alive and first_at <= since) or second_at <= since:
-            self.fail(2, f"{node} is ordered by {stamp.dc} and {dc}, both DC of {view}, round {stamp.round}")
+            self.fail(2, f"{node} accepts requests from {stamp.dc} and {dc}, both DC of {view}, round {stamp.round}")
         self._acting[term] = (stamp.dc, self.world.now)  # The first DC died before the second could learn of it.
 
     def _has_quorum(self, node: str, order: Execute) -> None:
@@ -85,4 +85,4 @@ class OrderWatch(Watch):
             return
         if not self._membership.has_quorum(view):
             action, resource = order.operation.action, order.operation.resource
-            self.fail(2, f"{node} takes {action} of {resource} in a view without quorum: {view}")
+            self.fail(2, f"{node} accepts {action} of {resource} in a view without quorum: {view}")

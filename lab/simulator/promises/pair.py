@@ -24,5 +24,5 @@ class PairWatch(Watch):
         if self.scenario.fencing and any(core.quorum.basis == "alone" for core in alone):
             return  # A node that starts alone fences its unreachable peer before it starts any resource.
         if len(alone) == 2 and any(core.arbiter_stance != WITHOUT_ARBITER for core in alone):
-            self.fail(11, "both nodes go on, each without the other")
+            self.fail(11, "both nodes have quorum without each other")
         self.world.reached["nodes that went on alone"] += len(alone) == 1

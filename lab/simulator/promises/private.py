@@ -60,7 +60,7 @@ class PrivateWatch(Watch):
     def noted(self, dc: ControllerProcess, note: Note) -> None:
         """Record the values that a newly requested action must see, and check that no update aborts a transition."""
         if note.event == "transition.aborted" and POSITION in note.text:
-            self.fail(PROMISE, f"a private attribute ends a transition: {note.text}")
+            self.fail(PROMISE, f"a private attribute aborts a transition: {note.text}")
         if note.event == "order" and self._last:
             term = dc.term()
             order = (term.dc, term.view, term.round, int(note.fields["transition"]), int(note.fields["action"]))
@@ -76,10 +76,12 @@ class PrivateWatch(Watch):
         for node in self.scenario.nodes:
             value = int(member.private(node).get(POSITION, 0))
             if value < owed.get(node, 0):
-                text = f"{here} begins {order.operation.action} {order.operation.resource} and reads {value} of {node}"
-                self.fail(PROMISE, f"{text}, which had noted {owed[node]} before that was ordered")
+                text = (
+                    f"{here} begins {order.operation.action} of {order.operation.resource} and reads {value} for {node}"
+                )
+                self.fail(PROMISE, f"{text}, which had set {owed[node]} before the action was requested")
             if self._lives.get((node, value), lives.get(node)) != lives.get(node):
-                self.fail(PROMISE, f"{here} reads {value} of {node}, whose membership of then is over")
+                self.fail(PROMISE, f"{here} reads {value} for {node}, which an earlier incarnation set")
         if member.core.document.root.xpath(f"status/node_state/transient_attributes/*/nvpair[@name='{POSITION}']"):
             self.fail(PROMISE, f"the CIB of {here} has a private attribute")
         self.world.reached["orders that found private attributes"] += bool(owed)

@@ -68,4 +68,4 @@ class RemoteWatch(Watch):
             FAULTS_BEGIN_MS * (self.world.now > FAULTS_BEGIN_MS), self._joined_at.get((target, dc.name), 0) - NEWS_MS
         )
         if not any(at >= since and who.isdisjoint(state.members) for who, at in seen.items()):
-            self.fail(17, f"{dc.name} has {target} fenced, which its members have reached ever since {since} ms")
+            self.fail(17, f"{dc.name} requests fencing of {target}, which has been reachable since {since} ms")

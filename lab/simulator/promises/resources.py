@@ -82,7 +82,7 @@ class ResourceWatch(Watch):
         if not is_ordered(operation):
             return
         if (node, key) in self._performed:
-            self.fail(6, f"{operation.action} of {operation.resource} ({key}) is carried out twice on {node}")
+            self.fail(6, f"{operation.action} of {operation.resource} ({key}) is executed twice on {node}")
         self._performed.add((node, key))
         if operation.action == "stop":
             self._stopped_in[node, operation.resource] = _transition(operation)
@@ -104,7 +104,9 @@ class ResourceWatch(Watch):
         hurries = ended is not None and self.world.now - ended < operation.interval_ms // 4
         self._hurried[one] = self._hurried[one] + 1 if hurries else 0
         if self._hurried[one] >= HURRIED_MAX:
-            self.fail(6, f"{operation.action} of {operation.resource} on {node} runs without a pause: no result counts")
+            self.fail(
+                6, f"{operation.action} of {operation.resource} on {node} repeats without waiting for its interval"
+            )
 
     def ended(self, node: str, operation: Operation) -> None:
         """Record the end of an agent operation."""
@@ -138,7 +140,7 @@ class ResourceWatch(Watch):
         if len(holders) > 1:
             self.fail(1, f"{resource} is started on {node} while {_others(holders, node)} still has it")
         if self.scenario.fencing and len(claims) > 1:
-            text = f"{resource} is started on {node}, but that {_others(claims, node)} is down was not confirmed"
+            text = f"{resource} is started on {node} before {_others(claims, node)} is confirmed down"
             self.fail(5, text)
 
     def _is_out_of_reach(self, holder: str, node: str, resource: str, in_maintenance: Callable[[str], bool]) -> bool:
@@ -196,7 +198,7 @@ class ResourceWatch(Watch):
 
     def started_beside(self, node: str, resource: str) -> None:
         """Report a start on a node where an earlier instance survived its stop."""
-        self.fail(1, f"{resource} is started on {node}, where it is still active from before a stop that was good")
+        self.fail(1, f"{resource} is started on {node}, where an earlier instance survived a successful stop")
 
     def stopped(self, node: str, resource: str, *, heard: bool) -> None:
         """Record a successful stop or a negative probe. The claim ends only if a DC receives the result (`heard`)."""

@@ -72,7 +72,8 @@ class RestWatch(Watch):
             if entry.status == OperationStatus.PENDING:
                 self.fail(
                     6,
-                    f"by the CIB of {dc.name}, which is idle, {node.name} is at {entry.operation} of {entry.resource}",
+                    f"{dc.name} is idle, but its CIB has a pending {entry.operation} of {entry.resource} "
+                    f"on {node.name}",
                 )
         run = node.disk.run
         self._check_watched(dc, node, recorded)

@@ -69,7 +69,7 @@ class TransitionWatch(Watch):
     def _ordered(self, transition: int, identity: int) -> None:
         synapse, invariants = self._synapses[transition][identity], self._cluster.invariants
         action = synapse.actions[0]
-        what = f"{self._dc.machine.name} orders {action.task_key} on {action.node_name}"
+        what = f"{self._dc.machine.name} requests {action.task_key} on {action.node_name}"
         # Actions that became ready in the same instant as the abort may still be sent.
         if self._aborted_at.get(transition, self.world.now) < self.world.now and synapse.priority < INFINITY:
             self.fail(PROMISE, f"{what} in transition {transition}, which was aborted")
@@ -80,7 +80,7 @@ class TransitionWatch(Watch):
         if node is not None and action.task == "start":
             invariants.fencing.start_ordered(self._dc.machine, node)
         if node is not None and (unaware := self._unaware_of(node.name, transition)):
-            self.fail(PROMISE, f"{what}, which takes no part by the CIB of {', '.join(unaware)}")
+            self.fail(PROMISE, f"{what}, which has not joined according to the CIB of {', '.join(unaware)}")
 
     def _unaware_of(self, node: str, transition: int) -> list[str]:
         """Return the members that would assume `node` runs nothing if it were lost now together with the DC.

@@ -35,7 +35,7 @@ class ViewWatch(Watch):
         """Record the node's new view, or None if it has lost its view."""
         if view is not None:
             if len(view.members) == 1 and self.world.now < self._waits_until:
-                self.fail(PROMISE, f"{self._node} begins alone before initdead has passed")
+                self.fail(PROMISE, f"{self._node} starts alone before initdead has passed")
             self._waits_until = 0
         self._view, self._over = view, None
         members = view.members if view is not None else ()
@@ -57,7 +57,7 @@ class ViewWatch(Watch):
             if packet.installed >= self._view.number and packet.view != view_id(self._view):
                 self._is_over(f"{sender.name} has left it")
         elif any(member.name == sender.name and member < sender for member in self._heard_at):
-            self._is_over(f"{sender.name} has begun another life")
+            self._is_over(f"{sender.name} has restarted")
 
     def _is_over(self, why: str) -> None:
         self._over = self._over or (self.world.now, why)
@@ -75,7 +75,10 @@ class ViewWatch(Watch):
         said = proposal.origins[proposal.view.members.index(vote.sender)]
         true = self._view.number if self._view is not None else 0
         if said != true:
-            self.fail(PROMISE, f"{self._node} votes for {vote.view} as one that comes from view {said}, not {true}")
+            self.fail(
+                PROMISE,
+                f"{self._node} votes for {vote.view}, which lists its previous view as {said} instead of {true}",
+            )
 
     def _goes_on(self, view: ViewId) -> None:
         """Check that the node keeps a view for at most deadtime after it could know that the view is outdated."""
