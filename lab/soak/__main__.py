@@ -1,4 +1,4 @@
-"""`./run soak`: see lab.soak."""
+"""The command line of `./run soak`."""
 
 import argparse
 import os
@@ -18,11 +18,11 @@ from lab.soak.site import Site, lacking
 from lab.soak.soak import Soak
 
 NOT_HERE = 3
-"""Exit code where something is missing on this machine."""
+"""The exit code if this machine lacks a prerequisite."""
 
 
 def main() -> int:
-    """0: all is well; 1: the result is not good (`report.SoakResult`); 130: Ctrl-C."""
+    """Run the soak test. Return 0 if it passed, 1 if it failed, and 130 if it was interrupted."""
     options = _options()
     if reason := lacking() or (options.engine == "corosync" and corosync.missing()):
         sys.stderr.write(f"soak: it can't run here: {reason}\n")

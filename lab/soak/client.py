@@ -1,9 +1,9 @@
-"""A client that writes numbered rows, and notes each one that the database acknowledged.
+"""A PostgreSQL client that inserts numbered rows and records each acknowledged one.
 
-usage: python -m lab.soak.client insert HOST FILE    until ended; a line `NUMBER TIME` for each row
-       python -m lab.soak.client missing HOST FILE   the noted rows that the database does not have, one a line
+usage: python -m lab.soak.client insert HOST FILE    # append `NUMBER TIME` to FILE for each row, until killed
+       python -m lab.soak.client missing HOST FILE   # print the recorded rows that the database lacks
 
-TIME is in seconds of CLOCK_BOOTTIME. `missing` waits up to 30 s for the database; exit code 1: it did not answer.
+TIME is in seconds of CLOCK_BOOTTIME. `missing` exits with status 1 if the database does not respond within 30 s.
 """
 
 import contextlib
@@ -16,12 +16,12 @@ from lab.soak.postgres import PostgresError, PostgresSession
 
 PAUSE_S = 0.03
 PATIENCE_S = 2.0
-"""For one row: then the client connects anew."""
+"""The timeout for one insert, after which the client reconnects."""
 CHECK_S = 30.0
 
 
 def insert(host: str, acknowledged: Path) -> None:
-    """Write rows for ever. No number is used twice: whether a row without an answer was kept is not known."""
+    """Insert rows indefinitely. Numbers are never reused, because an unacknowledged row may have been committed."""
     number = 0
     with acknowledged.open("a", buffering=1) as notes:
         while True:
@@ -39,13 +39,13 @@ def insert(host: str, acknowledged: Path) -> None:
 
 
 def noted(acknowledged: Path) -> list[tuple[int, float]]:
-    """Number and time of each acknowledged row; a line that is being written is left out."""
+    """Return the number and time of each acknowledged row, ignoring an incomplete last line."""
     lines = acknowledged.read_text().splitlines(keepends=True)
     return [(int(line.split()[0]), float(line.split()[1])) for line in lines if line.endswith("\n")]
 
 
 def missing(host: str, acknowledged: Path) -> list[int]:
-    """The rows that are lost. Raises OSError or Refused when the database does not answer."""
+    """Return the acknowledged rows that the database lacks. Raises OSError or PostgresError if it is unavailable."""
     wanted = {number for number, _ in noted(acknowledged)}
     deadline = time.monotonic() + CHECK_S
     while True:
@@ -60,7 +60,7 @@ def missing(host: str, acknowledged: Path) -> list[int]:
 
 
 def main() -> int:
-    """Do what the first word says."""
+    """Run the `insert` or `missing` subcommand."""
     what, host, path = sys.argv[1:]
     if what == "insert":
         insert(host, Path(path))

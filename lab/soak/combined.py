@@ -19,7 +19,10 @@ AGENT = "/usr/lib/ocf/resource.d/lab/Ledger"
 
 
 class CombinedSite(Site):
-    """The guest and the bundle can run on every node. Each has a client that records its acknowledged writes."""
+    """A soak cluster with a guest and a bundle that can run on every node.
+
+    Each has a client that records its acknowledged writes.
+    """
 
     def _write_files(self) -> None:
         super()._write_files()

@@ -9,11 +9,11 @@ _ROW, _ERROR, _READY = b"D", b"E", b"Z"
 
 
 class PostgresError(Exception):
-    """The server answered with an error; the connection goes on."""
+    """Raised if the server returns an error. The connection remains usable."""
 
 
 class PostgresSession:
-    """One session. Everything raises OSError when the server does not answer in time, or ends the session."""
+    """A PostgreSQL connection. Its methods raise OSError on a timeout or disconnection."""
 
     def __init__(self, host: str, timeout_s: float) -> None:
         self._socket = socket.create_connection((host, PORT), timeout=timeout_s)
@@ -27,7 +27,7 @@ class PostgresSession:
             raise
 
     def query(self, statement: str) -> list[list[str]]:
-        """The rows of a statement, values as text. Once it returns, the server has committed. Raises PostgresError."""
+        """Execute and commit a statement, and return its rows as text. Raises PostgresError."""
         text = statement.encode() + b"\0"
         self._socket.sendall(b"Q" + struct.pack("!i", len(text) + 4) + text)
         return self._until_ready()

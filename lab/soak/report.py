@@ -1,4 +1,4 @@
-"""What came of a soak: each round, and all of them together."""
+"""The results of a soak test, and their text and JSON formats."""
 
 from __future__ import annotations
 
@@ -6,14 +6,14 @@ import msgspec
 
 
 class RoundResult(msgspec.Struct, frozen=True):
-    """One round; seconds."""
+    """The result of one round of faults. Times are in seconds."""
 
     number: int
     cause: str
     outage_s: float
     """The longest time without an acknowledged row."""
     rest_s: float
-    """From the end of the faults until nothing was left to do."""
+    """The time from the end of the faults until the cluster was idle."""
     fencings: int
 
 
@@ -25,8 +25,7 @@ class Writes(msgspec.Struct, frozen=True):
 
 
 class SoakResult(msgspec.Struct):
-    """Everything; it is good when nothing is lost, nothing ran twice, the cluster came to rest each time, and no daemon
-    failed by itself."""
+    """The overall result of a soak test."""
 
     seed: int
     nodes: int
@@ -36,20 +35,20 @@ class SoakResult(msgspec.Struct):
     lost: list[int] = []
     twice: list[str] = []
     unrest: str = ""
-    """Why the cluster did not come to rest; that ends a soak."""
+    """The reason why the cluster failed to recover, which ends the test."""
     defects: list[str] = []
-    """What the logs tell of daemons that failed by themselves."""
+    """The log lines that report internal errors of daemons."""
     bounded: int = 0
-    """Outages that lasted for the client as long as the cluster's history says."""
+    """The number of outages whose observed duration agrees with `crm history`."""
     misjudged: list[str] = []
-    """The others."""
+    """A description of each outage that disagrees with `crm history`."""
     engine: str = "heartbeat"
     writes: dict[str, Writes] = {}
     """By service: the guest and the bundle of a combined soak."""
 
     @property
     def good(self) -> bool:
-        """Whether every promise was kept."""
+        """Whether the test passed all its checks."""
         lost = self.lost or any(each.lost for each in self.writes.values())
         return not (lost or self.twice or self.unrest or self.defects or self.misjudged)
 
@@ -63,14 +62,14 @@ SHOWN = 5
 
 
 def as_json(result: SoakResult) -> str:
-    """One object, with everything."""
+    """Format the complete result as one JSON object."""
     worst = result.worst
     fields = msgspec.to_builtins(result) | {"good": result.good, "worst": worst and msgspec.to_builtins(worst)}
     return msgspec.json.encode(fields).decode()
 
 
 def as_text(result: SoakResult) -> str:
-    """For people, what matters most at the end."""
+    """Format a summary of the result that ends with the verdict."""
     outages = sorted(one.outage_s for one in result.rounds)
     lines = [
         f"{len(result.rounds)} rounds in {result.minutes:.0f} minutes on {result.nodes} nodes ({result.engine}), "

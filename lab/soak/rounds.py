@@ -1,4 +1,4 @@
-"""What goes wrong in one round of a soak. A seed and the number of a round always give the same."""
+"""Draws and injects the faults of a soak round. The seed and the round number determine them."""
 
 import contextlib
 import os
@@ -29,12 +29,12 @@ DAEMONS = ("crmd", "lrmd", "pengine", "heartbeat")
 ASKS_S = "60"
 """How long an administrator waits for a command."""
 APART_S = 3.0
-"""At most so long between two faults of a round."""
+"""The longest interval between two faults of a round."""
 
 
 @dataclass(frozen=True, slots=True)
 class SoakFault:
-    """One thing that goes wrong. `on_active`: where the database is served; else on another node."""
+    """One fault of a round. It targets the database's node if `on_active` is set, and otherwise another node."""
 
     kind: str
     on_active: bool
@@ -45,12 +45,12 @@ class SoakFault:
 
 @dataclass(frozen=True, slots=True)
 class Round:
-    """The faults, and what devices and machines are like meanwhile."""
+    """The faults of one round, with the fencing and boot delays that apply during it."""
 
     number: int
     device: str
     device_s: float
-    """How long a slow device waits before it acts, and a late one before it says that it did."""
+    """The delay before a slow fence device acts, or before a late one replies."""
     boot_s: float
     faults: tuple[SoakFault, ...]
 
@@ -60,7 +60,7 @@ class Round:
 
 
 def describe(fault: SoakFault) -> str:
-    """For people."""
+    """Return a readable description of a fault."""
     where = "the active node" if fault.on_active else "another node"
     seconds = f"{fault.lasts_s:.1f} s"
     return {
@@ -78,7 +78,7 @@ def describe(fault: SoakFault) -> str:
 
 
 def draw(seed: int, number: int) -> Round:
-    """Decide what happens in a round."""
+    """Return the faults and delays of a round."""
     rng = random.Random(f"{seed}, round {number}")
     device = weighted(rng, DEVICES)
     faults = tuple(
@@ -96,7 +96,7 @@ def draw(seed: int, number: int) -> Round:
 
 
 class Harm:
-    """Carries a round out on a site."""
+    """Injects the faults of one round into the soak cluster."""
 
     def __init__(self, site: Site, planned: Round) -> None:
         self._site = site
@@ -109,7 +109,7 @@ class Harm:
         return str(self._round)
 
     def do(self) -> None:
-        """All faults. When it returns none lasts any longer; devices and machines stay as they are in this round."""
+        """Inject all faults and wait until they have ended. The round's fencing and boot delays remain in effect."""
         self._site.boot_s = self._round.boot_s
         self._lab.fencing_delay_s = self._round.device_s if self._round.device == "slow" else 0.0
         self._lab.fencing_late_s = self._round.device_s if self._round.device == "late" else 0.0
@@ -120,30 +120,30 @@ class Harm:
                 act(fault, *self._nodes(fault))
         self._undo.wait_for_all()
         for command in self._commands:
-            command.communicate()  # what it does is part of the round
+            command.communicate()  # The command's effects belong to this round.
         self._site.kept_down.clear()
 
     def _later(self, fault: SoakFault, undo: Callable[[], object]) -> None:
         self._undo.after(fault.lasts_s, undo)
 
     def end(self) -> None:
-        """After the cluster came to rest: devices are quick again, and nothing is left of what was asked for."""
+        """Remove the round's fencing delays and move constraints after the cluster has recovered."""
         self._lab.fencing_delay_s = self._lab.fencing_late_s = 0.0
         self._clear(SERVICE)
 
     def _clear(self, resource: str) -> None:
-        with contextlib.suppress(LabError, subprocess.TimeoutExpired):  # where it did not come to rest
+        with contextlib.suppress(LabError, subprocess.TimeoutExpired):  # The cluster may not have recovered.
             next(iter(self._lab.nodes.values())).run(["crm", "resource", "clear", resource], check=False)
 
     def _nodes(self, fault: SoakFault) -> tuple[Node, Node]:
-        """The node that is meant, and another one."""
+        """Return the fault's target node and one other node."""
         active = self._site.active() or next(iter(self._lab.nodes))
         others = [node for name, node in self._lab.nodes.items() if name != active]
         if fault.on_active:
             return self._lab[active], others[0]
         return others[0], self._lab[active]
 
-    # -- the kinds -------------------------------------------------------------------------------------------------
+    # Fault kinds
 
     def _power(self, _fault: SoakFault, node: Node, _other: Node) -> None:
         self._lab.power_cut(node.name)
@@ -172,7 +172,7 @@ class Harm:
 
     def _failing_stop(self, fault: SoakFault, _node: Node, _other: Node) -> None:
         active = self._site.active()
-        if not active:  # an earlier fault of this round has stopped it already
+        if not active:  # An earlier fault of this round has already stopped the service.
             return
         to = next(name for name in self._lab.nodes if name != active)
         told = self._lab.directory / "faults" / f"{MARKERS[0]}.stop.{active}"

@@ -1,4 +1,4 @@
-"""The cluster of a soak: PostgreSQL on a shared disk behind an address, on nodes that boot by themselves."""
+"""The soak test's cluster: PostgreSQL with a shared disk and a virtual IP, on nodes that restart automatically."""
 
 import contextlib
 import shutil
@@ -19,7 +19,7 @@ SERVICE = "service"
 PLACE = "/var/lib/soak"
 AGENT = Path("/usr/lib/ocf/resource.d/heartbeat/pgsql")
 MARKERS = ("marker", "other", "third")
-"""Resources of the lab's agent, which keeps a journal; the first one is in the database's group."""
+"""The resources whose agent writes the lab's journal. The first is in the database's group."""
 
 LOOK_S = 0.05
 START_S = 90.0
@@ -60,13 +60,13 @@ MARKER = """primitive {name} ocf:lab:Logged params lab={lab} op monitor interval
 
 
 def binaries() -> Path | None:
-    """Where Debian keeps the newest PostgreSQL's programs."""
+    """Return the directory of the newest installed PostgreSQL programs on Debian, if any."""
     found = sorted(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda path: float(path.parent.name))
     return found[-1] if found else None
 
 
 def lacking() -> str:
-    """Why no soak can run here; empty when one can."""
+    """Return the reason why this host cannot run the soak test, or an empty string if it can."""
     if reason := available():
         return reason
     if binaries() is None:
@@ -78,16 +78,16 @@ def lacking() -> str:
 
 
 class Site:
-    """Runs from its making to `close`. Nodes that are off, or without heartbeat, come back by themselves."""
+    """A running soak cluster. Nodes that are off or have no heartbeat daemon are restarted until `close` is called."""
 
     def __init__(self, count: int, engine: Engine | None = None) -> None:
-        """Raises LabError."""
+        """Build and start a cluster with `count` members. Raises LabError."""
         self.members = [f"node{number}" for number in range(1, count + 1)]
         self.lab = Lab.create(self.members, engine=engine)
         self.boot_s = 1.5
-        """What a node takes from its power, or its last end, to `heartbeat start`."""
+        """The delay before a stopped node is restarted."""
         self.kept_down: set[str] = set()
-        """Nodes on which nobody starts the cluster's software for now."""
+        """The nodes whose cluster services are currently not restarted."""
         self.double_addresses: list[str] = []
         self.acknowledged = self.lab.directory / "acknowledged"
         self._closing = threading.Event()
@@ -153,10 +153,10 @@ class Site:
         for client in self._clients:
             client.communicate()
 
-    # -- what a site does by itself --------------------------------------------------------------------------------
+    # Background threads
 
     def _keep_up(self, node: Node) -> None:
-        """What firmware and init do."""
+        """Reboot a node and restart its cluster services whenever they stop, as firmware and init would."""
         while not self._closing.wait(LOOK_S * 4):
             with contextlib.suppress(LabError, OSError, subprocess.TimeoutExpired):
                 if node.is_on and self._software_runs(node):
@@ -181,22 +181,22 @@ class Site:
                 if len(holders) > 1:
                     self.double_addresses.append(f"{boottime():.2f} {ADDRESS} is on {' and '.join(holders)}")
 
-    # -- what can be asked -----------------------------------------------------------------------------------------
+    # Queries
 
     @property
     def python(self) -> list[str]:
-        """The interpreter with the lab's modules, for the client's machine."""
+        """The Python command that runs the lab's modules on the client."""
         return [sys.executable, *(["-I"] if sys.flags.isolated else [])]
 
     def _client_command(self, what: str) -> list[str]:
         return [*self.python, "-m", "lab.soak.client", what, ADDRESS, str(self.acknowledged)]
 
     def lost_rows(self) -> list[int]:
-        """Rows that were acknowledged and are not there. Raises LabError when the database does not answer."""
+        """Return the acknowledged rows that the database lacks. Raises LabError if it does not respond."""
         return [int(line) for line in self.lab.client.run(self._client_command("missing"), timeout=120).stdout.split()]
 
     def rows(self) -> list[tuple[int, float]]:
-        """Number and time of each acknowledged row."""
+        """Return the number and time of each acknowledged row."""
         return noted(self.acknowledged)
 
     def writes(self) -> dict[str, Writes]:
@@ -204,18 +204,18 @@ class Site:
         return {}
 
     def twice(self) -> list[str]:
-        """Everything that was ever active on two nodes."""
+        """Describe each occasion on which a resource, mount or address was active on two nodes."""
         return [*double_starts(read(self.lab.journal)), *self.lab.double_mounts, *self.double_addresses]
 
     def active(self) -> str:
-        """The node that serves the database; empty while none does."""
+        """Return the node that has the database's disk mounted, or an empty string."""
         for name, node in self.lab.nodes.items():
             if node.is_on and node.mounted(self.lab.devices[0]):
                 return name
         return ""
 
     def trouble(self) -> str:
-        """Why the service is not where it should be: disk, address and marker on one node; empty when all is well."""
+        """Describe the problem unless the disk, the virtual IP and the marker resource are on one node."""
         lab, device = self.lab, self.lab.devices[0]
         marker = f"/run/Logged-{MARKERS[0]}"
         places = {

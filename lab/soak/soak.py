@@ -1,4 +1,4 @@
-"""Round after round of faults, and after each what has to hold: all rows, nothing twice, a cluster at rest."""
+"""Runs the rounds of a soak test, and checks after each that the cluster recovered without data loss or split brain."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ from lab.soak.rounds import Harm, Round, draw
 from lab.soak.site import MARKERS, SERVICE, Site
 
 REST_S = 180.0
-"""How long a cluster may take after the last fault: a slow device may be asked twice, failures expire after 60 s."""
+"""The time allowed for recovery. It covers two attempts of a slow fence device and the 60 s failure timeout."""
 LOOK_S = 0.1
 INPUTS = "/var/lib/pacekeeper/pengine"
 INCIDENTS = "/var/lib/pacekeeper/incidents"
 
 
 class Soak:
-    """Runs rounds on a site and gathers what comes of them."""
+    """Runs rounds of faults on a cluster and collects their results."""
 
     def __init__(self, site: Site, seed: int, say: Callable[[str], None]) -> None:
         self._site = site
@@ -41,7 +41,7 @@ class Soak:
         self.result = SoakResult(seed=seed, nodes=len(site.lab.nodes), rounds=[], engine=site.lab.engine)
 
     def run(self, minutes: float) -> None:
-        """Go on for so long, or until the cluster does not come to rest."""
+        """Run rounds for the given time, or until the cluster fails to recover."""
         end = boottime() + minutes * 60
         try:
             self._await_rest()
@@ -57,12 +57,12 @@ class Soak:
             self._compare_outages()
 
     def _compare_outages(self) -> None:
-        """What the cluster says of the database's outages, beside what the client has seen."""
+        """Compare the database outages in `crm history` with those that the client observed."""
         told = self._site.lab["node1"].run(["crm", "history", "incidents", "--json", SERVICE]).stdout
         self.result.bounded, self.result.misjudged = compare(self._times_of_rows(), outages_in(told, SERVICE))
 
     def _times_of_rows(self) -> list[float]:
-        """Since the epoch."""
+        """Return the time of each acknowledged row, in seconds since the epoch."""
         ahead = time.time() - boottime()
         return [at + ahead for _, at in self._site.rows()]
 
@@ -93,9 +93,9 @@ class Soak:
             self._say(f"   {told}")
 
     def _await_rest(self) -> None:
-        """The database takes rows, and everything runs once. Raises NotSettled.
+        """Wait until the database accepts writes and every resource runs on one node. Raises `NotSettled`.
 
-        Rows come first: nobody knows yet of a database that died a moment ago, and all seems to be at rest.
+        Writes are checked first, because the cluster appears healthy until a monitor detects a crashed database.
         """
         deadline = time.monotonic() + REST_S
         while trouble := self._trouble(deadline):
@@ -117,11 +117,11 @@ class Soak:
             self._judge.await_resources(max(LOOK_S, deadline - time.monotonic()))
             return self._site.trouble()
         except LabError as error:
-            time.sleep(LOOK_S)  # a device that is late has just reset a node
+            time.sleep(LOOK_S)  # A delayed fencing operation has just reset a node.
             return str(error)
 
     def keep_logs(self, directory: Path) -> None:
-        """Copy what the nodes and the agents wrote, and when the client had its rows."""
+        """Copy the logs, incidents, scheduler inputs, agent journal and row times to a directory."""
         directory.mkdir(parents=True, exist_ok=True)
         for name, node in self._site.lab.nodes.items():
             log = self._judge.log_file(name)
@@ -135,30 +135,30 @@ class Soak:
 
 
 def outage(acknowledged: list[float], since: float) -> float:
-    """The longest time without an acknowledged row that ended after `since`."""
+    """Return the longest gap between acknowledged rows that ended after `since`."""
     gaps = [after - before for before, after in pairwise(acknowledged) if after >= since]
     return max(gaps, default=0.0)
 
 
-# Whether each outage lasted, for the client, at least and at most as long as `crm history` says. Times in seconds.
+# Comparison of the client's outages with the bounds that `crm history` reports. Times are in seconds.
 
 
 CLIENT_S = PATIENCE_S + 1.0
-"""The client may wait so long for an answer that will never come, while the database is back."""
+"""How long the client may still wait on a dead connection after the database has recovered."""
 MARGIN_S = 0.5
-"""A row that was taken is noted a moment later; and the address stays for a moment when what it hangs on has failed."""
+"""The tolerance for rows that are recorded late, or accepted just after another group member has failed."""
 SLOW_S = 10.0
-"""A shorter time without a row, and without anything that the cluster could notice, is a slow machine."""
+"""An unreported gap shorter than this is attributed to a slow host."""
 
 
 def outages_in(told: str, service: str) -> list[Outage]:
-    """Out of `crm history incidents --json`."""
+    """Extract a service's outages from the output of `crm history incidents --json`."""
     found = (outage for incident in json.loads(told)["incidents"] for outage in incident["outages"])
     return [msgspec.convert(each, Outage) for each in found if each["service"] == service]
 
 
 def compare(rows: Sequence[float], outages: Sequence[Outage]) -> tuple[int, list[str]]:
-    """Return how many outages fit, and a sentence for each that does not. `rows`: when each was acknowledged."""
+    """Return the number of outages that agree with the row times in `rows`, and a description of each mismatch."""
     wrong = []
     for outage in outages:
         down, rising = outage.down_at / 1000 + MARGIN_S, outage.rising_at / 1000
