@@ -25,7 +25,7 @@ def main() -> int:
     """Run the soak test. Return 0 if it passed, 1 if it failed, and 130 if it was interrupted."""
     options = _options()
     if reason := lacking() or (options.engine == "corosync" and corosync.missing()):
-        sys.stderr.write(f"soak: it can't run here: {reason}\n")
+        sys.stderr.write(f"soak: cannot run on this machine: {reason}\n")
         return NOT_HERE
     seed = options.seed if options.seed is not None else random.SystemRandom().randrange(1, 1_000_000)
     progress = sys.stderr if options.json else sys.stdout
@@ -64,7 +64,7 @@ def _site(options: argparse.Namespace, seed: int, say: Callable[[str], None]) ->
         corosync.usual_engine() if os.environ.get(corosync.ENGINE_VARIABLE) else "corosync"
     )
     if engine == "corosync" and (reason := corosync.missing()):
-        say(f"Using the heartbeat engine: {reason}.")
+        say(f"Using the native cluster stack: {reason}.")
         engine = "heartbeat"
     if not options.database_only:
         if not (reason := containers.missing()):
@@ -77,12 +77,12 @@ def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="./run soak", description="Run services under random faults, and check every acknowledged write."
     )
-    parser.add_argument("minutes", type=float, metavar="MINUTES", help="how long")
-    parser.add_argument("--seed", type=int, help="the same faults again")
-    parser.add_argument("--engine", choices=ENGINES, help="the messaging layer (default: corosync, if installed)")
+    parser.add_argument("minutes", type=float, metavar="MINUTES", help="duration of the test")
+    parser.add_argument("--seed", type=int, help="repeat the faults of an earlier run (default: a random seed)")
+    parser.add_argument("--engine", choices=ENGINES, help="the cluster stack (default: corosync, if installed)")
     parser.add_argument("--database-only", action="store_true", help="omit the remote node, the bundle and the guest")
     parser.add_argument("--json", action="store_true", help="print one JSON object at the end; progress goes to stderr")
-    parser.add_argument("--logs", type=Path, metavar="DIR", help="keep the nodes' logs there, also if all is well")
+    parser.add_argument("--logs", type=Path, metavar="DIR", help="save the nodes' logs in DIR, even if the test passes")
     return parser.parse_args()
 
 

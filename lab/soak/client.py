@@ -67,7 +67,7 @@ def main() -> int:
     try:
         sys.stdout.write("".join(f"{number}\n" for number in missing(host, Path(path))))
     except (OSError, PostgresError) as error:
-        sys.stderr.write(f"the database does not answer: {error}\n")
+        sys.stderr.write(f"the database is not responding: {error}\n")
         return 1
     return 0
 

@@ -86,12 +86,12 @@ def as_text(result: SoakResult) -> str:
         lines.append(
             f"outages: median {median:.1f} s, worst {worst.outage_s:.1f} s in round {worst.number}: {worst.cause}"
         )
-    lines.append(f"outages within the bounds that history gives: {result.bounded}, others: {_listed(result.misjudged)}")
+    lines.append(f"outages that match 'crm history': {result.bounded}, mismatches: {_listed(result.misjudged)}")
     if result.unrest:
-        lines.append(f"the cluster did not come to rest: {result.unrest}")
+        lines.append(f"the cluster did not recover: {result.unrest}")
     if result.defects:
-        lines.append(f"defects in the logs: {_listed(result.defects)}")
-    lines.append(f"{'all is well' if result.good else 'FAILED'}; the same again: --seed {result.seed}")
+        lines.append(f"internal errors in the logs: {_listed(result.defects)}")
+    lines.append(f"{'all is well' if result.good else 'FAILED'}; to repeat this run, use --seed {result.seed}")
     return "\n".join(lines) + "\n"
 
 

@@ -65,12 +65,12 @@ def describe(fault: SoakFault) -> str:
     seconds = f"{fault.lasts_s:.1f} s"
     return {
         "power": f"power cut of {where}",
-        "pause": f"{where} stands still for {seconds}",
+        "pause": f"{where} is paused for {seconds}",
         "cut": f"link between the active and another node cut for {seconds}",
-        "cut_one_way": f"{where} is not heard by one other for {seconds}",
-        "isolate": f"{where} reaches nobody for {seconds}",
+        "cut_one_way": f"packets from {where} to one peer are dropped for {seconds}",
+        "isolate": f"{where} is isolated for {seconds}",
         "daemon": f"{' and '.join(fault.daemons)} of {where} killed",
-        "failing_stop": "the service is to move, and its stop fails",
+        "failing_stop": "the service fails to stop during a move",
         "database": "the database is killed",
         "restart": f"heartbeat stop on {where}",
         "by_hand": f"heartbeat stop on {where}, and a service is started there by hand",

@@ -110,7 +110,7 @@ class Site:
         text = self._configuration()
         load = ["crm", "-F", "configure", "load", "update", "-"]
         lab.wait_for(
-            "the configuration is taken", lambda: not lab["node1"].run(load, stdin=text, check=False).returncode
+            "the configuration is accepted", lambda: not lab["node1"].run(load, stdin=text, check=False).returncode
         )
         self.acknowledged.touch()
         self._clients.append(lab.client.spawn(self._client_command("insert")))

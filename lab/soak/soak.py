@@ -88,7 +88,7 @@ class Soak:
         )
         self.result.rounds.append(one)
         self.result.lost = self._site.lost_rows()
-        self._say(f"   {one.outage_s:.1f} s without a row, at rest after {one.rest_s:.1f} s, {one.fencings} fencings")
+        self._say(f"   {one.outage_s:.1f} s of downtime, recovered after {one.rest_s:.1f} s, {one.fencings} fencings")
         for told in (*map(str, self.result.lost), *self._site.twice()):
             self._say(f"   {told}")
 
@@ -111,7 +111,10 @@ class Soak:
         since = boottime()
         while not (rows := self._site.rows()) or rows[-1][1] < since:
             if time.monotonic() > deadline:
-                return f"no row was taken for {boottime() - (rows[-1][1] if rows else self._begun):.0f} s"
+                return (
+                    "the database has accepted no write for "
+                    f"{boottime() - (rows[-1][1] if rows else self._begun):.0f} s"
+                )
             time.sleep(LOOK_S)
         try:
             self._judge.await_resources(max(LOOK_S, deadline - time.monotonic()))
@@ -164,13 +167,14 @@ def compare(rows: Sequence[float], outages: Sequence[Outage]) -> tuple[int, list
         down, rising = outage.down_at / 1000 + MARGIN_S, outage.rising_at / 1000
         served = rows[bisect_right(rows, down) : bisect_left(rows, rising)] if outage.down_at else ()
         if served:
-            wrong.append(f"{len(served)} rows were taken from {_clock(served[0])} on, when it was said to be down")
+            wrong.append(f"{len(served)} rows were accepted from {_clock(served[0])}, during a reported outage")
     for before, after in ((one, other) for one, other in pairwise(rows) if other - one > CLIENT_S):
         told = [each for each in outages if each.well_at / 1000 < after and each.back_at / 1000 > before]
         most = sum(each.back_at - each.well_at for each in told) / 1000
         if after - before > (most + CLIENT_S if told else SLOW_S):
             wrong.append(
-                f"{after - before:.1f} s without a row from {_clock(before)} on, and at most {most:.1f} s told"
+                f"no row was accepted for {after - before:.1f} s from {_clock(before)}, but at most "
+                f"{most:.1f} s of downtime was reported"
             )
     return max(0, len(outages) - len(wrong)), wrong
 
