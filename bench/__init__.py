@@ -1,22 +1,20 @@
-"""Measurements beside a real peer: the same machine, the same run, the same resources; figures are ratios.
+"""Benchmarks that compare Pacekeeper with Pacemaker on the same machine and with the same resources.
 
-    .venv/bin/python -m bench.failover      power cut of the active node to address and page
-    .venv/bin/python -m bench.engines       both engines beside the peer: failover, start, rest, a write
-    .venv/bin/python -m bench.shortest      the same for an address alone, beside keepalived; false alarms
-    .venv/bin/python -m bench.fencing       a fencing: from the loss to the agent, from its answer to the service
-    .venv/bin/python -m bench.cold_start    three nodes from nothing to idle with a DC
-    .venv/bin/python -m bench.scheduling    the policy engine on generated clusters
-    .venv/bin/python -m bench.commands      start-up of the command line tools
-    .venv/bin/python -m bench.shell         the shell beside crmsh
-    .venv/bin/python -m bench.cib_writes    writes and queries of the CIB, ours alone
-    .venv/bin/python -m bench.many          many resources: started, and at rest with their monitors
-    .venv/bin/python -m bench.console       what the web console costs its node, ours alone
-    .venv/bin/python -m bench.nodes         many nodes: their start, their rest, the loss of one
-    .venv/bin/python -m bench.remote_nodes  remote nodes: connected, their services started, their member lost
-    .venv/bin/python -m bench.bundle_monitor  a monitor of a small shell agent inside a podman bundle
-    .venv/bin/python -m bench.memory        what the daemons of a node hold
+Run one with `.venv/bin/python -m bench.NAME`:
 
-The peer is Pacemaker with Corosync as Debian packages them (pacemaker, pacemaker-cli-utils, corosync,
-resource-agents). Where they are missing, the peer's part is left out with the reason. The benches that start clusters
-need root, as the lab does. What came of it is in docs/design/figures.md.
+- `failover`: failover time after a power cut
+- `engines`: failover, startup, idle cost and write latency on both cluster stacks
+- `shortest`: virtual IP failover and false alarms with minimal timeouts, compared with keepalived
+- `fencing`: the cluster's overhead before and after a fence agent runs
+- `cold_start`: startup time of three nodes
+- `scheduling`: scheduler CPU time
+- `commands`, `shell`: latency of the command-line tools and of `crm`
+- `cib_writes`: CIB write and query performance (Pacekeeper only)
+- `many`, `nodes`, `remote_nodes`: scaling with many resources, members and remote nodes
+- `console`, `drill`: cost of the web console and of `crm cluster drill` (Pacekeeper only)
+- `bundle_monitor`: monitor latency inside a bundle
+- `memory`: memory and CPU use of an idle node
+
+The comparison needs Debian's pacemaker, pacemaker-cli-utils, corosync and resource-agents packages, and is skipped
+without them. Benchmarks that use the lab need root. The results are in docs/design/figures.md.
 """

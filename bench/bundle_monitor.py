@@ -1,17 +1,16 @@
-"""The time of a monitor of a small shell agent inside a podman bundle.
+"""Measures the monitor latency of a small shell agent inside a Podman bundle.
 
 usage: python -m bench.bundle_monitor [--monitors N] [--only ours|peer] [--peer-remoted FILE]
 
-One node; both get the same image, which has pacemaker-remoted, and the same configuration. There are two figures:
+Both products run on one node with the same image and configuration. Two values are measured:
 
-- The `exec-time` that each records in the CIB, in whole milliseconds: from its executor's launch of the agent until its
-  end. Only a monitor's first result is recorded, so each measurement is of a monitor with another interval.
-- The time from one run to the next at an interval of 1 ms, by one clock outside of both: the agent writes into a pipe.
-  This has all that an executor does before and after, and a pause: Pacemaker's lasts that 1 ms, ours until the next
-  whole millisecond.
+- The `exec-time` in the CIB, in whole milliseconds. Only a monitor's first result is recorded, so each sample uses a
+  different interval.
+- The period of a monitor with a 1 ms interval, timed externally through a pipe. It includes the executor's overhead and
+  the pause, which is 1 ms for Pacemaker and lasts until the next whole millisecond for Pacekeeper.
 
-Debian's pacemaker-remote can't be installed beside pacemaker: it is fetched and unpacked for the run. Without it ours
-is measured alone, in an image that lacks it.
+Debian's pacemaker-remote package conflicts with pacemaker, so it is downloaded and unpacked into the image. If that
+fails, only Pacekeeper is measured.
 """
 
 import argparse
@@ -37,7 +36,7 @@ from lab.namespaces.node import LabError
 NODE = "node1"
 FIRST_INTERVAL_S = 600
 LOOK_S = 0.5
-"""Long enough for a monitor to be over before a tool takes part of the processor."""
+"""The polling interval. It lets a monitor finish before a query competes for the CPU."""
 LIMIT_S = 40
 ROUNDS = 500
 AGENT = """#!/bin/sh
@@ -51,14 +50,14 @@ esac
 
 
 class Figures(NamedTuple):
-    """In milliseconds."""
+    """The recorded execution times and the observed monitor periods, in milliseconds."""
 
     recorded: list[float]
     whole: list[float]
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not do what it should."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(
         prog="python -m bench.bundle_monitor", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
@@ -119,7 +118,7 @@ def _measure(cluster: Ours | Peer, image: bytes, count: int) -> Figures:
             _configure(cluster, f"{interval_s}s", seen)
             times.append(_exec_time(cluster, interval_s))
         _configure(cluster, "1ms", seen)
-        return Figures(times[1:], _rounds(runs.fileno()))  # The first shares the processor with the container's start.
+        return Figures(times[1:], _rounds(runs.fileno()))  # The first monitor competes with the container's start.
 
 
 def _rounds(runs: int) -> list[float]:

@@ -1,12 +1,14 @@
-"""How fast the CIB takes writes and answers questions, in small and in very large documents.
+"""Measures CIB write throughput and query latency with small and large documents.
 
 usage: python -m bench.cib_writes [--primitives 4,100,1500] [--seconds N] [--ahead]
 
-Three nodes on loopback, without root (about 3 KB, 64 KB of configuration and 2.7 MB with history, by default). Clients
-are at the DC's node. Status: one node attribute changes; configuration: one parameter of a resource changes, which is
-answered when a majority has it on disk. Visible: from sending a status write until subscribers of all three nodes have
-it. Tools: one call of `cibadmin --modify` after the other; RECORDED has what the real ones did in the same way, where
-status or configuration makes no difference.
+Three nodes run on loopback addresses, which needs no root. The default sizes are about 3 KB and 64 KB of configuration,
+and 2.7 MB with history. Clients connect on the DC's node. The columns are:
+
+- status: a node attribute update
+- config: a resource parameter change, acknowledged when a majority has it on disk
+- visible: the time until subscribers on all three nodes have received a status update
+- by tools: sequential `cibadmin --modify` calls; Pacemaker's recorded rates apply to both kinds of write
 """
 
 import argparse
@@ -58,14 +60,12 @@ HEADING = (
 )
 
 
-# Measurements on a machine that is busy with something else: what is measured goes ahead of it.
-#
-# In the real-time class (round robin) a process gets the processor at once, as on an idle machine; caches, disks and
-# the host are shared all the same. Needs root.
+# On a busy machine, real-time scheduling gives the measured processes the CPU immediately, as on an idle one. Caches
+# and disks are still shared. This needs root.
 
 
 def _put_ahead(root: int) -> None:
-    """Put a process, everything below it and all their threads into the real-time class. Raises PermissionError."""
+    """Give a process, its descendants and all their threads real-time priority. Raises PermissionError."""
     parents = {}
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit():
@@ -87,16 +87,16 @@ def _put_ahead(root: int) -> None:
 
 
 class Node(NamedTuple):
-    """One of the three, for its clients."""
+    """The name and directories through which clients reach a node."""
 
     name: str
     directories: NodeDirectories
     id: str = ""
-    """In the CIB, once the cluster has given it one."""
+    """The node's id in the CIB, once it has one."""
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not come up."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.cib_writes", description=__doc__)
     parser.add_argument("--primitives", default="4,100,1500", help="sizes of the configuration")
     parser.add_argument("--seconds", type=float, default=3.0, help="how long each kind of write lasts")
@@ -161,7 +161,7 @@ def _measure(primitives: int, directory: Path, seconds: float, *, ahead: bool = 
 
 
 def _idle(node: Node) -> ClusterState:
-    """Wait until all are members and there is nothing left to do. Raises TimeoutError."""
+    """Wait until all nodes are members and the cluster is idle. Raises TimeoutError."""
     end, state = time.monotonic() + START_S, None
     while time.monotonic() < end:
         with contextlib.suppress(ClientError), Client.connect(node.directories) as client:
@@ -187,7 +187,7 @@ def _parameter(resource: int, number: int | str) -> Request:
 
 
 def _middle(seconds: float, call: Callable[[int], object]) -> str:
-    """Call again and again, one at a time; the median in ms."""
+    """Call a function repeatedly for the given time, and return its median latency in milliseconds."""
     took: list[float] = []
     end = time.monotonic() + seconds
     while time.monotonic() < end:
@@ -202,7 +202,7 @@ def _ms(took: Sequence[float]) -> str:
 
 
 def _status_in_flight(node: Node, seconds: float) -> float:
-    """Acknowledged status writes per second of one client that always has IN_FLIGHT on their way."""
+    """Return the status writes per second of one client that keeps `IN_FLIGHT` requests pending."""
     answered = 0
     with BlockingConnection(node.directories.crmd_socket) as connection:
 
@@ -222,7 +222,7 @@ def _status_in_flight(node: Node, seconds: float) -> float:
 
 
 def _configuration_by_many(node: Node, seconds: float) -> float:
-    """Acknowledged configuration changes per second of WRITERS clients, one at a time each."""
+    """Return the configuration changes per second of `WRITERS` clients with one pending request each."""
     done = [0] * WRITERS
 
     def write(writer: int) -> None:
@@ -242,7 +242,7 @@ def _configuration_by_many(node: Node, seconds: float) -> float:
 
 
 def _by_tools(node: Node, request: Request) -> str:
-    """Changes per second by one `cibadmin` after the other, as a script calls it, which counts them in $count."""
+    """Return the changes per second of a shell loop that calls `cibadmin`. `request` may refer to $count."""
     text = request.xml.decode().replace('"', "'")
     call = f'{COMMANDS}/cibadmin --modify --scope {request.section} --xml-text "{text}"'
     script = f"count=0; while [ $count -lt {TOOL_RUNS} ]; do count=$((count + 1)); {call} || exit; done"
@@ -252,7 +252,7 @@ def _by_tools(node: Node, request: Request) -> str:
 
 
 def _visible(at: Node, nodes: Sequence[Node]) -> list[float]:
-    """Seconds from sending a status write until a subscriber of each node has it."""
+    """Return the seconds that each status write took to reach the subscribers on all nodes."""
     arrived = [[0.0] * VISIBLE_RUNS for _ in nodes]
     ready = threading.Barrier(len(nodes) + 1)
 

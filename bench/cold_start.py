@@ -1,9 +1,9 @@
-"""Three nodes from the start of their daemons to an idle cluster with a coordinator that has all three.
+"""Measures the time from starting three nodes' daemons until the cluster is idle with a DC.
 
 usage: python -m bench.cold_start [--runs N]
 
-The nodes have power and network already; `heartbeat start` (or corosync and pacemakerd) is called on all at once, with
-an empty configuration. The peer runs twice: as it comes, and with dc-deadtime=1s, for which it waits at every start.
+The daemons start simultaneously on booted nodes with an empty configuration. Pacemaker waits for dc-deadtime at every
+start, so it is measured both with its default and with dc-deadtime=1s.
 """
 
 import argparse
@@ -29,7 +29,7 @@ CONNECT_EVERY_S = 0.01
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not come up."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.cold_start", description=__doc__)
     parser.add_argument("--runs", type=int, default=5)
     options = parser.parse_args()
@@ -99,7 +99,7 @@ def _start_peer(lab: Lab, document: str) -> int:
 
 
 class _IdleWatch:
-    """Waits for the first word of a node's controller that its cluster of three is idle."""
+    """Records when a node's controller first reports an idle cluster of three members."""
 
     def __init__(self, directories: NodeDirectories) -> None:
         self._directories = directories
@@ -108,7 +108,7 @@ class _IdleWatch:
         self._thread.start()
 
     def wait(self) -> int:
-        """When that was, in milliseconds of CLOCK_BOOTTIME."""
+        """Wait until the cluster is idle, and return that time in milliseconds of CLOCK_BOOTTIME."""
         self._thread.join(IDLE_S)
         if self._at is None:
             raise LabError(f"{self._directories.run}: not idle after {IDLE_S:.0f} s")

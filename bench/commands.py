@@ -1,11 +1,10 @@
-"""How long the command line tools take that agents call inside monitors and people type all day.
+"""Measures the latency of the command-line tools that agents and administrators call most often.
 
 usage: python -m bench.commands [--batches N]
 
-On a file (CIB_file): their start, a query, their end. On a node of a running cluster: with an answer of the cluster,
-ours by the process of the node that has the tools in memory, whose processor time counts too. Each figure is for one
-call, out of batches of calls in a row from one shell; processor time is what other load on the machine disturbs least.
-`true` shows what such a call costs in any case, `python` what our interpreter costs before it does anything.
+Each tool runs on a file (CIB_file) and on a live node. On a node, Pacekeeper's figures include the CPU time of the
+server that keeps the tools preloaded. Figures are per call, from batches of sequential calls. CPU time is the figure
+least affected by other load. `true` and `python` show the baseline costs of a process and of the interpreter.
 """
 
 import argparse
@@ -28,9 +27,9 @@ from lab.namespaces.lab import available
 from lab.namespaces.node import COMMANDS, LabError, Node
 
 CALLS = 5
-"""In one batch."""
+"""The number of calls in one batch."""
 CARRIER_S = 60.0
-"""Until the process is there that has the tools in memory."""
+"""How long to wait for the tool server to start."""
 
 QUERY = ("crm_attribute", "--type", "crm_config", "--name", "stonith-enabled", "--query")
 ON_A_FILE: tuple[tuple[str, ...], ...] = (("crm_mon", "-1"), ("cibadmin", "-Q"), QUERY)
@@ -47,12 +46,12 @@ class Call(msgspec.Struct, frozen=True):
     """One call of a tool."""
 
     cpu_ms: float
-    """Processor time, its children's and a part of the shell's included."""
+    """The CPU time, including child processes and a share of the calling shell."""
     elapsed_ms: float
 
 
 def main() -> int:
-    """Measure and print."""
+    """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.commands", description=__doc__)
     parser.add_argument("--batches", type=int, default=10)
     options = parser.parse_args()
@@ -116,7 +115,7 @@ def _on_a_node(batches: int, with_peer: bool, rows: list[tuple[str, ...]]) -> No
 
 
 def _carriers(node: Node) -> list[int]:
-    """The process that has the tools in memory; those that it forks count with it. Raises LabError."""
+    """Wait for the node's tool server and return its pid in a list. Raises LabError."""
     end = time.monotonic() + CARRIER_S
     while time.monotonic() < end:
         found = [pid for pid, command in node.processes() if "crmsh.warm" in command]
@@ -127,7 +126,7 @@ def _carriers(node: Node) -> list[int]:
 
 
 def _processor_s(server: int) -> float:
-    """Processor time of a process with all that it has forked."""
+    """Return the CPU seconds of a process and its children."""
     return sum(map(_of_process_s, (server, *_children(server))))
 
 
@@ -156,9 +155,9 @@ def _label(name: str, arguments: Sequence[str]) -> str:
 
 
 def calls(command: Sequence[str], batches: int, environment: dict[str, str], wrap: Wrap) -> list[Call]:
-    """What one call costs, for each batch. Raises LabError when the command fails."""
+    """Return the mean cost of one call for each batch. Raises LabError if the command fails."""
     loop = f'n=0; while [ $n -lt {CALLS} ]; do "$@" >/dev/null 2>&1 || exit $?; n=$((n + 1)); done; date +%s%N'
-    # The shell tells the time itself: what it costs to get onto the node is not the tool's.
+    # Measure inside the shell, to exclude the cost of entering the node.
     script = wrap(["sh", "-c", f"date +%s%N; {loop}", "sh", *command])
     found = []
     for _ in range(batches):

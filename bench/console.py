@@ -1,18 +1,18 @@
-"""What the web console of a large cluster costs its node, on generated clusters (see bench.generated).
+"""Measures the CPU cost of the web console on generated clusters.
 
 usage: python -m bench.console [--repeat N] [--nodes N --primitives N] [--outline]
 
-Counted is processor time, in milliseconds, from what the controller or a browser sends to the whole answer.
+Each column is the CPU time in milliseconds from an event or request to the complete response:
 
-first page   somebody looks for the first time: the document is read, and everything else
-reading      of that, what a cluster at rest needs least: the document, and the policy engine's view of it
-told         a monitor fails: the sentence that the stream has at once
-status       after that failure: the state that the stream has next, and by which pages look again
-now, list    after that: the first page again, and the list of resources, with their sizes
-again        the same page for another one who looks at the same state
+- first page: the first visit, including reading the CIB
+- reading: the part of that which parses the CIB and unpacks it for the scheduler
+- event: the immediate notification after a monitor fails
+- status: the status update that follows that failure
+- overview, list: the status page and the resource list after the failure
+- again: the status page for a second user
 
-With --outline: the first page of a large cluster, which is made of what its controller knows. It is measured in a
-process of its own, for its memory; what the controller spends on its answer stands beside it.
+--outline measures the first page of a large cluster, which is built from the controller's summary. It runs in a
+separate process to measure memory, and also reports the controller's cost.
 """
 
 import argparse
@@ -54,14 +54,14 @@ from pengine.unpack import unpack
 from pengine.wire import Seen
 
 SIZES = ((2, 3), (8, 300), (16, 1000))
-"""Nodes and primitives; a cloned one counts once."""
+"""The (nodes, primitives) sizes. A cloned primitive counts once."""
 _HOST = "127.0.0.1:7630"
 NOW = 1_700_000_000
 _COLUMNS = ("first page", "reading", "told", "status", "now", "again", "list")
 
 
 def main() -> int:
-    """Measure and print."""
+    """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.console", description=__doc__)
     parser.add_argument("--repeat", type=int, default=5)
     parser.add_argument("--nodes", type=int)
@@ -87,7 +87,7 @@ def main() -> int:
 
 
 class Cluster:
-    """One that runs, and is followed as a node's console follows it, without the connection."""
+    """A stand-in for the console's live cluster feed, without a connection to a controller."""
 
     backend = None
 
@@ -99,11 +99,11 @@ class Cluster:
 
     @property
     def contact(self) -> Contact:
-        """See `ClusterOrigin`."""
+        """The state of the simulated connection."""
         return Contact("node1", NOW, is_lost=False, state=f"x-{self._changes}", news=self._news.latest(NOW))
 
     def read(self, known: Reading | None) -> Reading:
-        """See `ClusterOrigin`."""
+        """Return the current cluster state, reusing `known` if nothing has changed."""
         if known is not None and known.name == str(self._changes):
             return known
         followed, live = self._followed, LiveParts([], [])
@@ -113,7 +113,7 @@ class Cluster:
         )
 
     def failure(self) -> bytes:
-        """The patch by which a node tells that a monitor has failed."""
+        """Return a CIB patch that records a failed monitor."""
         root = self._followed.document.root
         state = next(each for each in root.iter("node_state") if next(each.iter("lrm_rsc_op"), None) is not None)
         history = next(each for each in state.iter("lrm_resource") if len(each) > 1)
@@ -125,17 +125,17 @@ class Cluster:
         return Patch((create,)).to_xml()
 
     def take(self, patch: bytes) -> None:
-        """As the connection does."""
+        """Extract notifications from a patch, as the console does on receipt."""
         self._news.take(patch, NOW)
 
     def apply(self, patch: bytes) -> None:
-        """As the engine does."""
+        """Apply a patch to the console's copy of the CIB."""
         self._followed.take(Patch.from_xml(patch))
         self._changes += 1
 
 
 def _measure(document: bytes) -> list[float]:
-    """The columns."""
+    """Return one measurement for each column."""
     reading = _spent(lambda: _read(document))
     begun = time.process_time()
     cluster = Cluster(document)
@@ -146,7 +146,7 @@ def _measure(document: bytes) -> list[float]:
     assert browser.get(f"{ENTER}{words[-1]}").status_code == 200
     first = (time.process_time() - begun) * 1000
     cluster.apply(cluster.failure())
-    browser.get("/")  # from now on it is decided by parts
+    browser.get("/")  # After this request, scheduling is incremental.
     patch = cluster.failure()
     told = _spent(lambda: cluster.take(patch))
 
@@ -198,7 +198,7 @@ def _read(document: bytes) -> None:
 
 
 def _spent(work: Callable[[], object]) -> float:
-    """Processor milliseconds."""
+    """Return the CPU milliseconds that a call takes."""
     begun = time.process_time()
     work()
     return (time.process_time() - begun) * 1000

@@ -1,9 +1,9 @@
-"""How long `crm cluster drill` takes for all single losses of a large cluster.
+"""Measures how long `crm cluster drill` takes to simulate every single failure in a large cluster.
 
 usage: python -m bench.drill [--nodes N] [--primitives N] [--strategy NAME]
 
-The whole command on a file, in a process of its own as on a node: the DC does nothing for it but hand out the document.
-The cluster has resources of every common kind (see bench.generated), a fifth of them cloned to all nodes.
+The command runs on a file. On a live cluster it does the same work, because the DC only supplies the CIB. The generated
+cluster has all common kinds of resource, and a fifth of them are cloned.
 """
 
 import argparse
@@ -21,7 +21,7 @@ from bench.generated import mixed, with_room
 
 
 def main() -> int:
-    """Measure and print."""
+    """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.drill", description=__doc__)
     parser.add_argument("--nodes", type=int, default=32)
     parser.add_argument("--primitives", type=int, default=2000)

@@ -1,10 +1,10 @@
-"""Our two engines and Pacemaker, side by side: a start, rest, a write, and power cuts of the active node of two.
+"""Compares both cluster stacks with Pacemaker on two nodes: startup, idle cost, write latency and failover.
 
 usage: python -m bench.engines [--runs N] [--seconds N] [--only heartbeat|corosync|peer] [--agents ours|debian]
 
-Pacemaker and our second engine run on the same Corosync with the same corosync.conf, and its own log says when it gave
-its word. A start counts from the daemons' start until the service runs and the DC is idle, Pacemaker's with
-dc-deadtime=1s. A write is one `crm_attribute` that changes the configuration. Cuts are as in bench.failover.
+Pacemaker and Pacekeeper use the same Corosync and corosync.conf, and Corosync's log gives the time of detection.
+Startup lasts until the service runs and the DC is idle; Pacemaker uses dc-deadtime=1s. A write is one `crm_attribute`
+call that changes the configuration. Failover is measured as in bench.failover.
 """
 
 import argparse
@@ -24,7 +24,7 @@ from lab.namespaces.node import COMMANDS, LabError, Node
 from lab.probe import boottime_ms
 
 SHARE_MAX = 0.35
-"""Of Pacemaker's time from Corosync's word to the address."""
+"""The target for the time from detection until the virtual IP responds, as a fraction of Pacemaker's time."""
 WRITES = 20
 CONTESTANTS: dict[str, tuple[str, Callable[[Lab], Contestant]]] = {
     "heartbeat": ("engine heartbeat", Ours),
@@ -35,7 +35,7 @@ _SHORT_WAIT = '<nvpair id="opt-wait" name="dc-deadtime" value="1s"/>'
 
 
 class Measured(msgspec.Struct, frozen=True):
-    """One cluster. Memory and processor are those of the active node's daemons, with Corosync."""
+    """The results for one cluster. Memory and CPU cover the active node's daemons, including Corosync."""
 
     start_ms: int
     pss_mib: float
@@ -57,7 +57,7 @@ ROWS: dict[str, Callable[[Measured], list[float]]] = {
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not do what it must."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.engines", description=__doc__)
     parser.add_argument("--runs", type=int, default=5, help="power cuts")
     parser.add_argument("--seconds", type=int, default=10, help="over which processor time is counted")
@@ -84,7 +84,7 @@ def main() -> int:
 
 
 def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
-    """All figures of one cluster, in one lab."""
+    """Run all measurements for one product in a new lab."""
     title, make = CONTESTANTS[key]
     say(title)
     with Lab.create(NODES) as lab:
@@ -104,7 +104,7 @@ def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
 
 
 def report(found: dict[str, Measured]) -> str:
-    """The table, and whether the engine corosync keeps its share of Pacemaker's time."""
+    """Format the results, and state whether the Corosync stack meets `SHARE_MAX`."""
     compared = {"corosync", "peer"} <= set(found)
     rows = [["", *(CONTESTANTS[key][0] for key in found), *(["corosync / Pacemaker"] if compared else [])]]
     shares = []
@@ -121,14 +121,14 @@ def report(found: dict[str, Measured]) -> str:
 
 
 def _wait_for_all(lab: Lab) -> None:
-    """As `two_node` has it by itself: else a node that comes back has quorum before it meets the other one."""
+    """Enable wait_for_all, the default with two_node. Otherwise a returning node has quorum before it sees its peer."""
     for node in lab.nodes.values():
         if (conf := node.file("/etc/corosync/corosync.conf")).exists():
             conf.write_text(conf.read_text().replace("wait_for_all: 0", "wait_for_all: 1"))
 
 
 def _write_ms(node: Node, tools: str) -> float:
-    """The median of several, each timed on the node."""
+    """Return the median latency of a configuration change, timed on the node."""
     write = f"{tools}/crm_attribute --node {node.name} --name bench --update $count"
     script = f"for count in $(seq {WRITES}); do a=$EPOCHREALTIME; {write}; echo $a $EPOCHREALTIME; done"
     lines = node.run(["bash", "-ec", script], env={"LC_ALL": "C"}).stdout.splitlines()

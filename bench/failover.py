@@ -1,10 +1,9 @@
-"""Power cut of the active node of two: until it is known, until the address answers, until the page is there.
+"""Measures failover on two nodes: the times from a power cut to detection, to the virtual IP, and to the web page.
 
 usage: python -m bench.failover [--runs N] [--only ours|ours-debian-agents|peer]
 
-The cluster goes on between the runs: the cut node is started again, and the next cut hits the node that took over,
-which in each case is the coordinator as well. Address and page are a client's word: it opens a new connection every
-20 ms. All times count from the cut.
+The cluster keeps running between runs. The failed node is restarted, and the next power cut hits the node that took
+over, which is also the DC. A client that connects every 20 ms measures the availability.
 """
 
 import argparse
@@ -33,7 +32,7 @@ SETTLE_S = 0.5
 
 
 class Contestant(Protocol):
-    """What bench.ours and bench.peer have in common."""
+    """The interface through which benchmarks control a Pacekeeper or Pacemaker cluster."""
 
     def boot(self, name: str, cib: str = "") -> None: ...
     def start(self, names: list[str]) -> None: ...
@@ -52,7 +51,7 @@ class Move(msgspec.Struct, frozen=True):
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not do what it must."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.failover", description=__doc__)
     parser.add_argument("--runs", type=int, default=10)
     parser.add_argument("--only", choices=("ours", "ours-debian-agents", "peer"))
@@ -83,7 +82,7 @@ def main() -> int:
 
 
 def measure(make: Callable[[Lab], Contestant], provider: str, runs: int) -> list[Move]:
-    """Start a cluster in a lab of its own and cut the power of its active node again and again."""
+    """Start a cluster in a new lab and measure repeated failovers."""
     with Lab.create(NODES) as lab:
         cluster = make(lab)
         boot(lab, cluster, provider)
@@ -93,12 +92,12 @@ def measure(make: Callable[[Lab], Contestant], provider: str, runs: int) -> list
 
 
 def boot(lab: Lab, cluster: Contestant, provider: str, more_options: str = "") -> None:
-    """Switch on the client, and the nodes with the service's disk, script and configuration."""
+    """Boot the client and the nodes with the service's disk, init script and configuration."""
     device = lab.shared_disk(content="<h1>the page</h1>\n")
     for script in sorted((EXAMPLE / "init.d").iterdir()):
         lab.install_script(script, f"/etc/init.d/{script.name}")
     document = service.document(
-        # Corosync numbers its nodes; we take the numbers of a configuration as they are.
+        # Corosync needs numeric node ids, and Pacekeeper accepts them.
         ids={str(number): name for number, name in enumerate(NODES, 1)},
         body=service.resources(device, provider),
         more_options=more_options,
@@ -110,7 +109,7 @@ def boot(lab: Lab, cluster: Contestant, provider: str, more_options: str = "") -
 
 
 def cut_in_turn(lab: Lab, cluster: Contestant, runs: int) -> list[Move]:
-    """Cut the active node of a cluster at rest, start it again, and so on."""
+    """Repeatedly cut the active node's power, measure the failover, and restart the node."""
     active, moves = active_node(lab), []
     with closing(client_of(lab)) as probe:
         for number in range(runs):
@@ -129,7 +128,7 @@ def cut_in_turn(lab: Lab, cluster: Contestant, runs: int) -> list[Move]:
 
 
 def report(moves: dict[str, list[Move]]) -> str:
-    """Medians with the least and the most of each, then how many times longer the peer takes."""
+    """Format the median, minimum and maximum times, and their ratios between the products."""
     rows = [("ms from the cut", "known dead", "address", "page", "address after known", "DC hit")]
     for title, runs in moves.items():
         rows.append(
@@ -183,7 +182,7 @@ def _cut(lab: Lab, cluster: Contestant, probe: Recording, active: str, survivor:
 
 
 def first_answer(probe: Recording, kind: Kind, cut: int) -> int:
-    """Milliseconds from the cut to the end of the outage that it caused."""
+    """Return the milliseconds from a power cut to the end of the resulting outage."""
     outage = outage_after(probe.samples(), kind, cut)
     if outage is None:
         raise LabError(f"the probe saw no outage of the {kind}")
@@ -191,12 +190,12 @@ def first_answer(probe: Recording, kind: Kind, cut: int) -> int:
 
 
 def active_node(lab: Lab) -> str:
-    """The one that has the address."""
+    """Return the node that has the virtual IP."""
     return next(name for name in NODES if lab[name].has_address(service.ADDRESS))
 
 
 def client_of(lab: Lab) -> Recording:
-    """A client that asks for the service's address and page until it is closed."""
+    """Start a client that probes the virtual IP and the web page until it is closed."""
     command = [sys.executable, "-m", "lab.probe", service.ADDRESS, "80", str(CLOSED_PORT)]
     return Recording(lab.client.spawn(["env", f"PYTHONPATH={Path(__file__).parent.parent}", *command]))
 

@@ -1,9 +1,9 @@
-"""What the cluster itself adds to a fencing: from the loss to the agent's start, from its answer to the first service.
+"""Measures the cluster's fencing overhead: from node loss to the fence agent, and from its exit to the first start.
 
 usage: python -m bench.fencing [--runs N] [--only ours|peer]
 
-Power cuts of the active node of two. The fence agent answers at once, and both agents note when they were called, so
-that neither a device nor a service counts. The cluster goes on between the runs: the cut node is started again.
+Each run cuts the power of the active node of two and then restarts it. The fence agent and the resource agent only
+record the time, so device and service delays are excluded.
 """
 
 import argparse
@@ -29,7 +29,7 @@ ANSWER_S = 60.0
 
 
 class Fencing(msgspec.Struct, frozen=True):
-    """One of them, in milliseconds."""
+    """The overhead of one fencing operation, in milliseconds."""
 
     asked: float
     """From the loss of the node to the start of the agent."""
@@ -38,7 +38,7 @@ class Fencing(msgspec.Struct, frozen=True):
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not do what it must."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.fencing", description=__doc__)
     parser.add_argument("--runs", type=int, default=10)
     parser.add_argument("--only", choices=("ours", "peer"))
@@ -64,16 +64,16 @@ def main() -> int:
 
 
 class _Note(msgspec.Struct, frozen=True):
-    """A line of one of the agents."""
+    """A timestamped line that one of the agents wrote."""
 
     at_ms: float
-    """Since the boot of the machine."""
+    """The time since the host booted."""
     what: str
     node: str
 
 
 def measure(make: Callable[[Lab], Contestant], runs: int) -> list[Fencing]:
-    """Start a cluster in a lab of its own and cut the power of its active node again and again."""
+    """Start a cluster in a new lab and measure repeated fencing operations."""
     with Lab.create(NODES) as lab:
         file = lab.directory / "notes"
         file.touch()
@@ -113,7 +113,7 @@ def _cut(lab: Lab, cluster: Contestant, file: Path, active: str, survivor: str) 
 
 
 def report(fencings: dict[str, list[Fencing]]) -> str:
-    """Medians with the least and the most of each, then how many times longer the peer takes."""
+    """Format the median, minimum and maximum times, and their ratios between the products."""
     rows = [("ms", "lost to agent", "answer to service")]
     for title, runs in fencings.items():
         rows.append((title, cell([each.asked for each in runs]), cell([each.used for each in runs])))

@@ -1,4 +1,4 @@
-"""Figures as these benches print them: the middle of several runs, how far they lie apart, and ratios."""
+"""Formats benchmark results as medians, ranges, ratios and tables."""
 
 import os
 import platform
@@ -11,7 +11,7 @@ import msgspec
 
 
 class Spread(msgspec.Struct, frozen=True):
-    """Several measurements of one thing, in one unit."""
+    """The median and range of repeated measurements."""
 
     median: float
     least: float
@@ -25,7 +25,7 @@ def spread(values: Sequence[float]) -> Spread:
 
 
 def cell(values: Sequence[float]) -> str:
-    """`median (least … most)`, or a dash where nothing was measured."""
+    """Format values as `median (min … max)`, or as a dash if there are none."""
     if not values:
         return "-"
     one = spread(values)
@@ -33,14 +33,14 @@ def cell(values: Sequence[float]) -> str:
 
 
 def ratio(measure: Sequence[float], what: Sequence[float]) -> str:
-    """How many times the median of `measure` goes into the median of `what`."""
+    """Format the median of `what` divided by the median of `measure`."""
     if not measure or not what:
         return "-"
     return f"{statistics.median(what) / statistics.median(measure):.2f} x"
 
 
 def table(rows: Sequence[Sequence[str]]) -> str:
-    """Rows in aligned columns; the first row is the heading, the first column is on the left."""
+    """Format rows as a table whose first column is left-aligned and whose other columns are right-aligned."""
     widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
     lines = []
     for row in rows:
@@ -51,7 +51,7 @@ def table(rows: Sequence[Sequence[str]]) -> str:
 
 
 def machine() -> str:
-    """What it was measured on, with the load that others made at that time."""
+    """Describe the host and its current load."""
     load = os.getloadavg()[0]
     return (
         f"{os.cpu_count()} cores, {platform.system()} {platform.release()}, Python {platform.python_version()}, "
@@ -60,13 +60,13 @@ def machine() -> str:
 
 
 def say(text: str) -> None:
-    """A line for the person who waits."""
+    """Print a line and flush it."""
     sys.stdout.write(text + "\n")
     sys.stdout.flush()
 
 
 def clean_up_on_sigterm() -> None:
-    """SIGTERM ends a bench as Ctrl-C does, so that no node is left. Processes forked from this one just end."""
+    """Treat SIGTERM like Ctrl-C, so that the lab is cleaned up. Forked children exit immediately."""
     mine = os.getpid()
 
     def interrupt(number: int, frame: object) -> None:

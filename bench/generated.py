@@ -1,7 +1,7 @@
-"""Clusters of any size, made the same way each time: the text of their cib.xml.
+"""Generates deterministic CIBs of any size for benchmarks.
 
-Of the primitives that stand alone every third goes with one before it, every fourth starts after one, and every second
-prefers a node.
+Among the standalone primitives, every third has a colocation, every fourth an order constraint, and every second a
+location preference.
 """
 
 import random
@@ -23,18 +23,18 @@ _STICKY = (
 _NO_PARAMETERS = md5(b" <parameters/>\n", usedforsecurity=False).hexdigest()
 
 Situation = Literal["idle", "lost", "cold"]
-"""At rest; at rest but for one node that is gone; nothing started or probed yet."""
+"""The cluster's state: idle, just after the loss of one node, or before any probe or start."""
 SITUATIONS: tuple[Situation, ...] = ("idle", "lost", "cold")
 
 
 def cluster(primitives: int, nodes: int) -> str:
-    """All nodes online, nothing probed or started yet. Two fifths of the primitives are members of groups of four."""
+    """Return a CIB with all nodes online and nothing started. Two fifths of the primitives are in groups of four."""
     made = _plain(primitives, nodes)
     return made.document("".join(_node_state(number, name, "") for number, name in enumerate(made.nodes, 1)))
 
 
 def without(document: str, places: dict[str, str], lost: str) -> str:
-    """A `cluster` with its resources running at `places` (resource -> node), just after node `lost` is gone."""
+    """Return `document` with its resources running on the nodes in `places`, just after the node `lost` has failed."""
     names = dict.fromkeys(line.partition('"')[0] for line in document.split('" uname="')[1:])
     states = "".join(
         _node_state(number, name, "".join(_placed(places, name, 2, digests=False)), lost=name == lost)
@@ -44,23 +44,23 @@ def without(document: str, places: dict[str, str], lost: str) -> str:
 
 
 def quiet(primitives: int, nodes: int) -> str:
-    """The resources of a `cluster` for real nodes, which write themselves in: in maintenance, and without probes."""
+    """Return a CIB for a real cluster, in maintenance mode and without probes or node entries."""
     made = _plain(primitives, nodes)
     made.nodes.clear()
     return made.document("", options=_QUIET)
 
 
 def probed(primitives: int, identity: str, node: str) -> str:
-    """What is added to the state of a real node where each of these resources was looked for and not found."""
+    """Return a node_state element in which every resource has been probed and found stopped."""
     histories = "".join(_placed({f"r{number}": "" for number in range(primitives)}, node, 1, digests=False))
     return f'<node_state id="{identity}">{_lrm(identity, histories)}</node_state>'
 
 
 def mixed(nodes: int, primitives: int, situation: Situation = "idle", *, fencing: bool = False) -> str:
-    """Resources of every common kind, with the full history of a cluster at rest; with `fencing` a fence device too.
+    """Return a CIB with all common kinds of resource and their history. `fencing` adds a fence device.
 
-    Half of the primitives stand alone, three tenths are members of groups of three, two tenths are cloned (and count
-    once): every fifth of these clones is promotable, every fifth clones a group of two.
+    Half of the primitives are standalone, 30% are in groups of three, and 20% are cloned. Every fifth clone is
+    promotable, and another fifth contains a group of two.
     """
     made = _Cluster(nodes, runs=True, fencing=fencing)
     alone = primitives // 2
@@ -73,7 +73,7 @@ def mixed(nodes: int, primitives: int, situation: Situation = "idle", *, fencing
 
 
 def with_room(document: str, strategy: str) -> str:
-    """One of these with a placement strategy: each primitive needs memory, and each node has enough."""
+    """Add a placement strategy and memory utilization to a generated CIB. Every node has enough capacity."""
 
     def memory(owner: str, amount: int) -> str:
         pair = f'<nvpair id="{owner}-memory" name="memory" value="{amount}"/>'
@@ -95,7 +95,7 @@ def _plain(primitives: int, nodes: int) -> "_Cluster":
 
 
 class _Cluster:
-    """The configuration, and where everything runs."""
+    """A builder for a generated configuration and its resource locations."""
 
     def __init__(self, nodes: int, *, runs: bool, fencing: bool) -> None:
         self.nodes = [f"node{number}" for number in range(1, nodes + 1)]
@@ -104,18 +104,18 @@ class _Cluster:
         self._resources = [_DEVICE] if fencing else []
         self._constraints: list[str] = []
         self._places: dict[str, str] = {}
-        """Where each primitive runs; those of clones run everywhere and are not here."""
+        """The node of each primitive that is not cloned."""
         self._cloned: dict[str, bool] = {}
-        """Primitives in clones; whether they are promotable (the first node's instance is promoted)."""
+        """For each cloned primitive, whether it is promotable. The first node has the promoted instance."""
 
     def _place(self) -> str:
         return self._chance.choice(self.nodes) if self._runs else ""
 
     def add_alone(self, numbers: range) -> None:
-        """Primitives, with their constraints."""
+        """Add standalone primitives and their constraints."""
         for number in numbers:
             self._resources.append(_primitive(number))
-            # A partner that is close by: what is tied together in real clusters is small.
+            # Choose a nearby partner, because sets of related resources are small in real clusters.
             partner = number - self._chance.randint(1, 3)
             place = self._place()
             if number % 3 == 0 and partner in numbers:
@@ -133,14 +133,14 @@ class _Cluster:
             self._places[f"r{number}"] = place
 
     def add_groups(self, numbers: range, size: int) -> None:
-        """Groups of so many members."""
+        """Add groups with `size` members each."""
         for first in numbers[::size]:
             members = range(first, first + size)
             self._resources.append(f'<group id="g{first}">{"".join(map(_primitive, members))}</group>')
             self._places.update(dict.fromkeys((f"r{number}" for number in members), self._place()))
 
     def add_clones(self, numbers: range) -> None:
-        """Clones with an instance on every node."""
+        """Add clones with an instance on every node."""
         rest = iter(numbers)
         for count, number in enumerate(rest):
             second = next(rest, None) if count % 5 == 4 else None
@@ -159,7 +159,7 @@ class _Cluster:
             self._resources.append(f'<clone id="cl{number}">{meta}{inside}</clone>')
 
     def document(self, states: str, *, options: str = "", defaults: str = "") -> str:
-        """The whole document."""
+        """Return the complete CIB with the given status section."""
         return (
             '<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0" '
             'have-quorum="1" dc-uuid="1"><configuration><crm_config><cluster_property_set id="cib-bootstrap-options">'
@@ -172,7 +172,7 @@ class _Cluster:
         )
 
     def state(self, number: int, name: str, situation: Situation) -> str:
-        """Of one node: a probe for what does not run there; start, monitor and promotion for what does."""
+        """Return a node's status: the operations of its active resources, and probes of all others."""
         histories = "" if situation == "cold" else "".join(self._histories(number, name))
         scores = "".join(
             f'<nvpair id="status-{number}-master-{resource}" name="master-{resource}" '
@@ -213,7 +213,7 @@ def _lrm(identity: str, histories: str) -> str:
 
 
 def _placed(places: dict[str, str], node: str, calls: int, *, digests: bool) -> Iterator[str]:
-    """The histories that a node has of primitives which run at these places; `calls`: the call ids for each."""
+    """Yield a node's history for the primitives in `places`, reserving `calls` call ids for each."""
     for count, (resource, place) in enumerate(places.items(), 1):
         operations = [("start", 0, 0), ("monitor", 10_000, 0)] if place == node else [("monitor", 0, 7)]
         yield _history(resource, "Dummy", node, calls * count, operations, digests=digests)
@@ -235,7 +235,7 @@ def _digest(resource: str, interval: int) -> str:
 
 
 def _result(resource: str, operation: str, interval: int, code: int, node: str, call: int, digest: str) -> str:
-    """A history entry of an operation that ended as expected."""
+    """Return the history entry of an operation that had its expected result."""
     key = f"{call}:1:{code}:00000000-0000-4000-8000-000000000000"
     name = f"{resource}_{'monitor_10000' if interval else 'last_0'}"
     return (
@@ -247,7 +247,7 @@ def _result(resource: str, operation: str, interval: int, code: int, node: str, 
 
 
 def _primitive(number: int, agent: str = "Dummy") -> str:
-    """A primitive rNUMBER with one parameter and a monitor."""
+    """Return a primitive named rNUMBER with one parameter and a monitor."""
     return (
         f'<primitive id="r{number}" class="ocf" provider="pacemaker" type="{agent}">'
         f'<instance_attributes id="r{number}-ia"><nvpair id="r{number}-fake" name="fake" value="{number}"/>'

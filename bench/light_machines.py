@@ -1,6 +1,6 @@
-"""Many remote machines in one process, each at a port of its own: real listeners, TLS links and cores.
+"""Runs many lightweight remote nodes in one process, each with a real TLS listener and core on its own port.
 
-What they lack is the executor: each order succeeds at once. Run on a lab node that has the files of a machine.
+They have no executor, so every operation succeeds immediately. Run this on a lab node with a remote node's certificate.
 
 usage: python -m bench.light_machines FIRST_PORT COUNT
 """
@@ -41,7 +41,7 @@ READY = "all listen"
 
 
 class InstantExecutor:
-    """Keeps the history that a join tells."""
+    """A fake executor that completes operations immediately and keeps their history for joins."""
 
     def __init__(self) -> None:
         self._calls = itertools.count(1)
@@ -49,7 +49,7 @@ class InstantExecutor:
         self._active: list[str] = []
 
     def answers(self, message: ControllerToExecutor) -> Iterator[ExecutorToController]:
-        """To a greeting and to an order."""
+        """Yield the replies to a `Hello` or `Execute` message."""
         if isinstance(message, Hello):
             yield ResourceTable(tuple(map(_state, self._history.values())), tuple(self._active), None)
         elif isinstance(message, Execute):
@@ -81,7 +81,10 @@ def _state(history: list[Finished]) -> ResourceState:
 
 
 class LightMachine:
-    """A shell around the core. It keeps no timers: where the cluster fences, none is due while all goes well."""
+    """A minimal I/O shell for a remote node's core.
+
+    It ignores timers, which a healthy cluster with fencing never needs.
+    """
 
     def __init__(self) -> None:
         self._core = RemoteMachine()
@@ -92,7 +95,7 @@ class LightMachine:
         self._handle(ExecutorConnected())
 
     def linked(self, stream: LinkStream[Heard]) -> None:
-        """A member has shown its certificate."""
+        """Start serving an authenticated member's connection."""
         link = next(self._numbers)
         self._links[link] = stream
         stream.begin(partial(self._heard, link), lambda _reason: self._handle(MemberGone(link)))

@@ -1,10 +1,10 @@
-"""Many resources: how long they take to start, what that costs, and what their monitors cost afterwards.
+"""Measures the time and CPU cost of starting and then monitoring many resources.
 
 usage: python -m bench.many [--nodes N] [--resources N,N] [--seconds N] [--agents ours|debian] [--alone]
 
-Dummy resources with a monitor every 10 s, added in one change to a cluster that runs nothing, until nothing is left to
-do. Each costs a probe on every node, a start and a first monitor: these operations are counted. Processor time is that
-of everything on the nodes, agents included.
+One change adds Dummy resources with a 10 s monitor to an empty cluster, and the measurement ends when the cluster is
+idle. The operations counted for each resource are a probe per node, a start and the first monitor. CPU time covers all
+processes on the nodes, including agents.
 """
 
 import argparse
@@ -28,19 +28,19 @@ from lab.probe import boottime_ms
 
 LIMIT_MS = 600_000
 QUIET_S = 3.0
-"""Between the start of the cluster and that of the resources: what daemons do once is over by then."""
+"""The delay before resources are added, which lets the daemons finish their startup work."""
 LOOK_S = 0.25
 PROVIDERS = {"ours": "pacekeeper", "debian": "pacemaker"}
 MONITORED = "//lrm_rsc_op[@operation='monitor'][@interval='10000'][@rc-code='0']"
 HEADING = ("", "s", "processor s", "ms an operation", "processor ms an operation", "% of a core at rest")
 OTHERS = "others"
-"""Tools that agents call, and whatever else runs on a node."""
+"""The label for all processes that are not cluster daemons."""
 _DAEMON = re.compile(r"(?:-m |from )((?:heartbeat|crmd|lrmd|pengine)[\w.]*)|(?:^|/)(corosync|pacemaker[\w-]*)(?: |$)")
 _TICKS = os.sysconf("SC_CLK_TCK")
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not do what it should."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.many", description=__doc__)
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--resources", default="100,500", help="how many; one measurement for each number")
@@ -75,7 +75,7 @@ def main() -> int:
 
 
 def _measure(make: type[Ours] | type[Peer], nodes: int, count: int, provider: str, seconds: int) -> tuple[str, ...]:
-    """A row of the table; what each daemon used is said."""
+    """Measure one cluster, print each daemon's CPU use, and return a row of the table."""
     title = f"{'Pacekeeper' if make is Ours else 'Pacemaker'}, {count}"
     operations = count * (nodes + 2)
     with Lab.create([f"node{number}" for number in range(1, nodes + 1)]) as lab:
@@ -113,7 +113,7 @@ def _dummy(number: int, provider: str) -> str:
 
 
 def _ours_started(cluster: Ours, xml: str) -> int:
-    """Add the resources; when nothing was left to do."""
+    """Add the resources to Pacekeeper and return the time at which it became idle."""
     with Client.connect(cluster.lab["node1"].directories()) as client:
         client.apply([Request("replace", section="resources", xml=xml.encode())])
         client.wait_idle(LIMIT_MS)
@@ -121,7 +121,10 @@ def _ours_started(cluster: Ours, xml: str) -> int:
 
 
 def _peer_started(cluster: Peer, xml: str, begun: int) -> int:
-    """The same, as its log says: its own tool to wait would take part of the processor."""
+    """Add the resources to Pacemaker and return the time at which it became idle.
+
+    The log is used because `crm_resource --wait` would compete for the CPU.
+    """
     cluster.load("node1", "resources", xml)
     while (idle := cluster.idle_at(begun)) is None:
         if boottime_ms() > begun + LIMIT_MS:
@@ -147,9 +150,9 @@ def _say_shares(title: str, used: Counter[str], by: float) -> None:
 
 
 def used_ms(nodes: Iterable[Node]) -> Counter[str]:
-    """Milliseconds of processor time so far, of each kind of daemon on these nodes together.
+    """Return the total CPU milliseconds of each kind of daemon on the nodes.
 
-    What has ended is counted with whoever waited for it: an agent with the daemon that forked it.
+    A process that has exited, such as an agent, is counted with its parent.
     """
     found: Counter[str] = Counter()
     for node in nodes:
@@ -165,7 +168,7 @@ def _name(command: list[str]) -> str:
 
 
 def _used_ms(pid: int) -> int:
-    """User and system time of a process, and of its children that have ended."""
+    """Return the user and system time of a process and its exited children."""
     try:
         fields = Path(f"/proc/{pid}/stat").read_text(errors="replace").rpartition(")")[2].split()
     except (FileNotFoundError, ProcessLookupError):

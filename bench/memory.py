@@ -1,8 +1,8 @@
-"""What the daemons of a resting node hold and use: memory (PSS: shared pages counted in parts) and processor time.
+"""Measures the memory (PSS) and CPU use of the daemons on an idle node.
 
 usage: python -m bench.memory [--seconds N]
 
-Two nodes with the example's service, idle but for heartbeats and recurring monitors. Resources are not counted.
+Two nodes run the example service with heartbeats and recurring monitors. The resources themselves are not counted.
 """
 
 import argparse
@@ -21,23 +21,23 @@ from lab.namespaces.lab import available
 from lab.namespaces.node import LabError, Node
 
 CALM_S = 3
-"""For what a start leaves behind to end."""
+"""The delay that lets short-lived startup processes exit."""
 DAEMONS = re.compile(
     r"-m (heartbeat|crmd|lrmd|pengine)\b|from (lrmd\.agent_worker) |(?:^|/)(corosync|pacemaker[\w-]*)(?: |$)"
 )
 
 
 class Held(msgspec.Struct, frozen=True):
-    """One daemon, or all of a node."""
+    """The memory use of one daemon, or of all daemons on a node."""
 
     name: str
     pss_kib: int
     own_kib: int
-    """Private pages: what would be free if it ended."""
+    """The private memory, which would be freed if the process exited."""
 
 
 def main() -> int:
-    """Measure and print."""
+    """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.memory", description=__doc__)
     parser.add_argument("--seconds", type=int, default=20, help="over which processor time is counted")
     options = parser.parse_args()
@@ -76,7 +76,7 @@ def main() -> int:
 
 
 def look(node: Node, title: str, seconds: int) -> tuple[Held, float]:
-    """What all daemons of a node hold, and the percent of a core that they use in so many seconds."""
+    """Return the total memory of a node's daemons, and their CPU percentage over the given time."""
     time.sleep(CALM_S)
     before = {pid: _cpu_ns([pid]) for pid, command in node.processes() if DAEMONS.search(" ".join(command))}
     time.sleep(seconds)
@@ -101,7 +101,7 @@ def _held(pid: int, name: str) -> Held:
 
 
 def own_kib(pid: int) -> int:
-    """The private pages of a process."""
+    """Return the private memory of a process in KiB."""
     pages = _pages(pid)
     return pages["Private_Clean"] + pages["Private_Dirty"]
 
@@ -112,7 +112,7 @@ def _pages(pid: int) -> dict[str, int]:
 
 
 def _cpu_ns(pids: list[int]) -> int:
-    """All threads of these processes; agents that they run are not in it."""
+    """Return the CPU time of all threads of the processes, excluding their children."""
     return sum(
         int(task.read_text().split()[0]) for pid in pids for task in Path(f"/proc/{pid}/task").glob("*/schedstat")
     )

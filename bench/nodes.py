@@ -1,10 +1,10 @@
-"""Many nodes on one machine: how long until they are a cluster, what they cost at rest, and what the loss of one takes.
+"""Measures startup time, idle CPU use and recovery from a node loss in clusters with many members.
 
 usage: python -m bench.nodes [--nodes N,N] [--gap S] [--seconds N] [--alone] [--logs DIR] [--simulated N]
 
-Keepalive 2 s, deadtime 10 s, nothing configured. Times count from the end of the last start command, and from when the
-DC gave up a node whose power was cut. Of the peer only Corosync runs, with its own times: how long until each node has
-all the others. Above 64 nodes they are started a second apart (--gap), and initdead lets the first view wait for all.
+The cluster has no resources, a keepalive of 2 s and a deadtime of 10 s. Startup is timed from the end of the last start
+command, and recovery from the DC's detection of the loss. For comparison, Corosync alone is timed until every node has
+the full membership. More than 64 nodes are started at intervals (--gap), with an initdead that waits for all.
 """
 
 import argparse
@@ -32,9 +32,9 @@ from lab.simulator.large_cluster import DEADTIME_MS, EVENT_US, begin_and_lose_on
 TOGETHER_MAX = 64
 LIMIT_MS = 90_000
 START_S = 2.5
-"""Allowed for each node."""
+"""The startup time that is allowed per node."""
 QUIET_S = 10.0
-"""Between idle and the measurement at rest: what daemons do once is over by then."""
+"""The delay before the idle measurement, which lets the daemons finish their startup work."""
 HEADING = (
     "nodes",
     "s to idle",
@@ -46,7 +46,7 @@ NEVER = f"not in {LIMIT_MS // 1000}"
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster of ours does not come up."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.nodes", description=__doc__)
     parser.add_argument("--nodes", default="16,32,48,64,100", help="how many; one measurement for each number")
     parser.add_argument("--gap", type=float, default=1.0, metavar="S", help="between two starts, above 64 nodes")
@@ -86,8 +86,11 @@ def main() -> int:
 
 @contextmanager
 def _cut_in_time(lab: Lab, gap_s: float) -> Iterator[None]:
-    """Nodes in a real-time class can take the whole machine, this program's share too. So their power is cut in time
-    by a process that goes before them, and at the end all at once. Not that of the last two: one may be gone."""
+    """Kill the nodes from a high-priority process on exit or after a time limit.
+
+    Real-time nodes can starve the whole host, including this program. The last two nodes are excluded, because the
+    benchmark may already have killed one of them.
+    """
     seconds = round(len(lab.nodes) * max(gap_s, START_S) + LIMIT_MS / 1000)
     pids = [str(node.pid) for node in lab.nodes.values()][:-2]
     with subprocess.Popen(
@@ -140,7 +143,7 @@ def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int) -> tup
 
 
 def _start(names: list[str], gap_s: float, start: Callable[[str], object]) -> int:
-    """When the last start command had ended."""
+    """Start the nodes and return the time at which the last start command finished."""
     with ThreadPoolExecutor(len(names)) as pool:
         started = []
         first = time.monotonic()
@@ -154,7 +157,7 @@ def _start(names: list[str], gap_s: float, start: Callable[[str], object]) -> in
 
 
 def _idle(cluster: Ours, names: list[str], since: int) -> int:
-    """When the first node said that the DC of all these has nothing to do."""
+    """Wait until the first node reports an idle cluster with all of `names`, and return that time."""
     while boottime_ms() < since + LIMIT_MS:
         state = cluster.state(names[0])
         if state is not None and state.idle and len(state.members) == len(names):

@@ -1,4 +1,4 @@
-"""Our own cluster in the lab, with the same doors as bench.peer has for the other."""
+"""Runs a Pacekeeper cluster in the lab, with the same interface as the Pacemaker cluster in `bench.peer`."""
 
 import re
 import time
@@ -21,15 +21,15 @@ _LOST = re.compile(r"\[peer\.lost peer=(\S+) last_heard_at=(\d+) silent_ms=(\d+)
 
 
 class Ours:
-    """A Pacekeeper cluster on the nodes of a lab: ha.cf and authkeys of the example, configuration from a cib.xml."""
+    """A Pacekeeper cluster on lab nodes that uses the example's ha.cf and authkeys."""
 
     def __init__(self, lab: Lab) -> None:
-        """Lay the files; the nodes are off."""
+        """Write the configuration files. The nodes must be off."""
         self.lab = lab
         lab.write_cluster_files(ha_cf(list(lab.nodes)), (EXAMPLE / "authkeys").read_text())
 
     def boot(self, name: str, cib: str = "") -> None:
-        """Power on; `cib` is laid as the node's cib.xml where it has none yet."""
+        """Power on a node, installing `cib` as its cib.xml if it has none."""
         if cib and not self.lab[name].file("/var/lib/pacekeeper/cib/cib.xml").exists():
             self.lab.write_cib(cib, [name])
         self.lab[name].boot()
@@ -39,7 +39,7 @@ class Ours:
         self.lab.start(list(names))
 
     def settle(self, name: str, *, online: int, active: dict[str, str] | None = None, timeout_s: float = 60) -> None:
-        """Wait until so many nodes are members, the resources are where `active` says, and nothing is left to do."""
+        """Wait until the cluster is idle with `online` members and with its resources on the nodes in `active`."""
         deadline = time.monotonic() + timeout_s
         while True:
             state = self.state(name)
@@ -56,7 +56,7 @@ class Ours:
             return placements(Document.from_bytes(client.query()))
 
     def state(self, name: str) -> ClusterState | None:
-        """What the node's controller says of itself; None while it does not answer."""
+        """Return the state that a node's controller reports, or None if it does not respond."""
         try:
             with Client.connect(self.lab[name].directories()) as client:
                 return client.state()
@@ -64,12 +64,12 @@ class Ours:
             return None
 
     def coordinator(self, name: str) -> str:
-        """The DC's name; empty when there is none."""
+        """Return the DC's name, or an empty string if there is none."""
         state = self.state(name)
         return state.dc if state else ""
 
     def lost_at(self, name: str, since_ms: int) -> int | None:
-        """The instant at which this node's detector gave its peer up, after `since_ms`."""
+        """Return the first time after `since_ms` at which the node declared a peer lost."""
         for match in _LOST.finditer(self.lab[name].file(LOG).read_text(errors="replace")):
             at = int(match.group(2)) + int(match.group(3))
             if at >= since_ms:
@@ -78,21 +78,21 @@ class Ours:
 
 
 class OursOnCorosync(Ours):
-    """The same on the other engine, with the very corosync.conf that the peer has."""
+    """A Pacekeeper cluster on Corosync, with the same corosync.conf as the Pacemaker cluster."""
 
     def __init__(self, lab: Lab) -> None:
-        """Lay the files; the nodes are off."""
+        """Write the configuration files. The nodes must be off."""
         super().__init__(lab)
         lab.write_cluster_files(f"engine corosync\nlogfile {LOG}\ninitdead 5\n", (EXAMPLE / "authkeys").read_text())
         lay_corosync_conf(lab, TOKEN_MS)
 
     def lost_at(self, name: str, since_ms: int) -> int | None:
-        """As for the peer: by Corosync's own log."""
+        """Return the first time after `since_ms` at which Corosync logged the loss of a peer."""
         return ring_lost_at(self.lab[name], since_ms)
 
 
 def ha_cf(names: list[str]) -> str:
-    """The example's ha.cf, with these nodes for its own."""
+    """Return the example's ha.cf with its node list replaced by `names`."""
     lines = (EXAMPLE / "ha.cf").read_text().splitlines()
     kept = [line for line in lines if not line.startswith("node ")]
     return "\n".join([*kept, *(f"node {name}" for name in names)]) + "\n"

@@ -1,4 +1,4 @@
-"""Both clusters at rest with the example's service, one after the other: for what is measured on quiet nodes."""
+"""Sets up an idle two-node Pacekeeper or Pacemaker cluster that runs the example service."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -13,7 +13,7 @@ NODES = ("node1", "node2")
 
 @contextmanager
 def resting(make: type[Ours] | type[Peer]) -> Iterator[Lab]:
-    """A lab of two nodes on which the service runs and nothing is left to do."""
+    """Provide a lab with an idle two-node cluster that runs the service."""
     with Lab.create(NODES) as lab:
         device = lab.shared_disk(content="<h1>the page</h1>\n")
         for script in sorted((EXAMPLE / "init.d").iterdir()):

@@ -1,7 +1,6 @@
-"""Pacemaker and Corosync in the lab: Debian's daemons and agents on the same nodes, switch, disk and power.
+"""Runs Debian's Pacemaker and Corosync on lab nodes for comparison.
 
-There is no init system on a node of the lab: `corosync` detaches itself once it is ready, `pacemakerd` is then
-started as its unit would.
+Lab nodes have no init system, so `corosync` is started directly, followed by `pacemakerd` once it is ready.
 """
 
 import re
@@ -27,7 +26,7 @@ TOKEN_MS = 1000
 _NEEDED = ("corosync", "pacemakerd", "cibadmin", "crm_resource", "crm_mon", "crm_simulate")
 _STATE = ("/var/lib/pacemaker/cib", "/var/lib/pacemaker/pengine", "/var/lib/corosync")
 _ENVIRONMENT = {
-    # Not ours: the peer's agents call the peer's tools.
+    # Exclude Pacekeeper's commands, so that the agents call Pacemaker's tools.
     "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     "PCMK_logfile": PACEMAKER_LOG,
     "PCMK_logfacility": "none",
@@ -37,7 +36,7 @@ _IDLE = re.compile(r"^(\w+ +\d+ [\d:.]+) .*State transition \S+ -> S_IDLE")
 
 
 def missing() -> str:
-    """Why there is no peer on this machine; empty when there is one."""
+    """Return the reason why Pacemaker cannot run on this host, or an empty string if it can."""
     absent = [tool for tool in _NEEDED if shutil.which(tool, path=TOOLS) is None]
     if absent:
         return f"{', '.join(absent)} not found in {TOOLS} (Debian: pacemaker, pacemaker-cli-utils, corosync)"
@@ -45,7 +44,7 @@ def missing() -> str:
 
 
 def versions() -> str:
-    """What the peer is."""
+    """Return the installed versions of Pacemaker and Corosync."""
     pacemaker = subprocess.run([f"{TOOLS}/pacemakerd", "--version"], capture_output=True, text=True, check=False)
     corosync = subprocess.run([f"{TOOLS}/corosync", "-v"], capture_output=True, text=True, check=False)
     number = re.search(r"[\d.]+", corosync.stdout)
@@ -56,16 +55,16 @@ class Peer:
     """A Pacemaker cluster on the nodes of a lab."""
 
     def __init__(self, lab: Lab, *, token_ms: int = TOKEN_MS) -> None:
-        """Lay the files; the nodes are off. `token_ms`: silence after which Corosync declares a token lost."""
+        """Write corosync.conf with the token timeout `token_ms`. The nodes must be off."""
         self.lab = lab
         lay_corosync_conf(lab, token_ms)
 
     def boot(self, name: str, cib: str = "") -> None:
-        """Power on with what a freshly installed node has; `cib` is laid as its cib.xml."""
+        """Power on a node. At its first boot, clear Pacemaker's state and install `cib` as its cib.xml."""
         node = self.lab[name]
         first = not node.file("/var/lib/pacemaker").exists()
         node.boot()
-        # Each machine has shared memory of its own; the lab's nodes do not need it otherwise.
+        # Pacemaker needs separate shared memory on each node.
         node.run(["mount", "-t", "tmpfs", "tmpfs", "/dev/shm"])
         if not first:
             return
@@ -83,12 +82,12 @@ class Peer:
                 started.result()
 
     def start_remote(self, name: str, daemon: Path) -> None:
-        """Start pacemaker-remoted on a node that is no member."""
+        """Start pacemaker-remoted on a node that is not a member."""
         command = ["sh", "-c", 'exec "$0" </dev/null >/dev/null 2>&1 &', str(daemon)]
         self.lab[name].run(command, env=_ENVIRONMENT)
 
     def tool(self, name: str, *argv: str, stdin: str = "", check: bool = True) -> str:
-        """What one of the peer's tools prints on a node."""
+        """Run one of Pacemaker's tools on a node and return its output."""
         command = [f"{TOOLS}/{argv[0]}", *argv[1:]]
         return self.lab[name].run(command, stdin=stdin, check=check, env=_ENVIRONMENT).stdout
 
@@ -97,7 +96,7 @@ class Peer:
         self.tool(name, "cibadmin", "--replace", "--scope", section, "--xml-pipe", stdin=xml)
 
     def settle(self, name: str, *, online: int, active: dict[str, str] | None = None, timeout_s: float = 90) -> None:
-        """Wait until so many nodes are online, the resources are where `active` says, and nothing is left to do."""
+        """Wait until the cluster is idle with `online` nodes and with its resources on the nodes in `active`."""
         deadline = time.monotonic() + timeout_s
         while True:
             seen, where = self.status(name)
@@ -109,7 +108,7 @@ class Peer:
         self.tool(name, "crm_resource", "--wait")
 
     def status(self, name: str) -> tuple[int, dict[str, str]]:
-        """(Nodes online, resource -> node where it is active), as crm_mon tells it; (0, {}) while it can't."""
+        """Return the number of online nodes and each active resource's node, or (0, {}) if crm_mon fails."""
         text = self.tool(name, "crm_mon", "-1", "--output-as=xml", check=False)
         try:
             root = etree.fromstring(text.encode())
@@ -124,28 +123,28 @@ class Peer:
         return online, active
 
     def coordinator(self, name: str) -> str:
-        """The DC's name; empty when there is none."""
+        """Return the DC's name, or an empty string if there is none."""
         root = etree.fromstring(self.tool(name, "crm_mon", "-1", "--output-as=xml").encode())
         found = root.find("summary/current_dc")
         return str(found.get("name", "")) if found is not None else ""
 
     def lost_at(self, name: str, since_ms: int) -> int | None:
-        """When Corosync on this node installed a membership without its peer, after `since_ms`."""
+        """Return the first time after `since_ms` at which Corosync logged the loss of a peer."""
         return ring_lost_at(self.lab[name], since_ms)
 
     def idle_at(self, since_ms: int) -> int | None:
-        """When a DC last found nothing left to do, after `since_ms`."""
+        """Return the last time after `since_ms` at which a DC became idle."""
         found = [at for node in self.lab.nodes.values() for at in _times(node, PACEMAKER_LOG, _IDLE) if at >= since_ms]
         return max(found, default=None)
 
 
 def ring_lost_at(node: Node, since_ms: int) -> int | None:
-    """When Corosync on this node installed a membership without another one, after `since_ms`."""
+    """Return the first time after `since_ms` at which Corosync on a node logged the loss of a peer."""
     return next((at for at in _times(node, COROSYNC_LOG, _LOST) if at >= since_ms), None)
 
 
 def lay_corosync_conf(lab: Lab, token_ms: int) -> None:
-    """Give it to all nodes, which are off."""
+    """Write corosync.conf on all nodes, which must be off."""
     for node in lab.nodes.values():
         directory = node.file("/etc/corosync")
         directory.mkdir(parents=True, exist_ok=True)
@@ -153,7 +152,7 @@ def lay_corosync_conf(lab: Lab, token_ms: int) -> None:
 
 
 def corosync_conf(lab: Lab, token_ms: int) -> str:
-    """A configuration as administrators have it: kronosnet, votequorum, a token of one second."""
+    """Return a typical corosync.conf with kronosnet and votequorum."""
     nodes = "".join(
         f"    node {{\n        name: {node.name}\n        nodeid: {number}\n"
         f"        ring0_addr: {node.address}\n    }}\n"
@@ -176,7 +175,7 @@ def _start(node: Node) -> None:
 
 
 def _times(node: Node, log: str, pattern: re.Pattern[str]) -> Iterator[int]:
-    """Instants of the log's matching lines, in milliseconds of CLOCK_BOOTTIME; the log has wall time without a year."""
+    """Yield the times of matching log lines in milliseconds of CLOCK_BOOTTIME. The log's timestamps have no year."""
     path = node.file(log)
     if not path.exists():
         return

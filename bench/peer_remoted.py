@@ -1,4 +1,4 @@
-"""Pacemaker's daemon for remote nodes. Its package can't be installed beside pacemaker, so it is unpacked."""
+"""Provides pacemaker-remoted by unpacking its Debian package, which conflicts with the pacemaker package."""
 
 import subprocess
 import tempfile
@@ -15,7 +15,7 @@ FETCH_S = 60
 
 @contextmanager
 def peer_remoted(named: Path | None) -> Iterator[Path | str]:
-    """The daemon, where the lab's nodes see it; or why there is none. Nothing is installed, and nothing is left."""
+    """Provide a path to pacemaker-remoted that lab nodes can use, or a string that explains why it is unavailable."""
     if reason := missing():
         yield reason
     elif named is not None:
@@ -28,7 +28,7 @@ def peer_remoted(named: Path | None) -> Iterator[Path | str]:
 
 
 def _fetched(directory: Path) -> Path | str:
-    """Of the very version of the installed pacemaker, whose libraries it uses."""
+    """Download and unpack the version that matches the installed Pacemaker libraries."""
     script = f"apt-get -qq download \"{PACKAGE}=$(dpkg-query -Wf '${{Version}}' pacemaker)\" && dpkg -x ./*.deb ."
     try:
         done = subprocess.run(

@@ -1,18 +1,17 @@
-"""Remote nodes: until they are connected, until their services run, and the loss of the member that connects to them.
+"""Measures connecting to remote nodes, starting their services, and failing over their connections.
 
 usage: python -m bench.remote_nodes [--remotes N] [--services N] [--light N] [--runs N] [--only ours|peer|light] ...
 
-Three members with a power switch. All connections prefer one member that is not the DC, and Dummy services run on
-remote nodes only. Each step ends when all is in its place and nothing is left to do. Then ours alone with --light
-machines (bench.light_machines: real TLS links and cores in one process, no executors), each with one service.
+The cluster has three members and a power switch. All connections prefer one member other than the DC, and Dummy
+services run only on remote nodes. Each step ends when the cluster is idle with all resources in place. Pacekeeper is
+also measured with lightweight remote nodes (bench.light_machines) that run one service each.
 
-Both get the same configuration, in which Pacemaker does not slow down for the machine's load. And all nodes acknowledge
-TCP segments at once (`quickack`): Pacemaker's controller waits for the answer to each request to a remote node, and
-with Linux's delayed acknowledgements that takes 44 ms, a third of a second for each probe, one after the other.
---delayed-acks leaves them on; 100 services then need a --limit of 900. Each keeps its own node-action-limit: with our
-64 the peer takes several times as long.
+Both products get the same configuration, with Pacemaker's load throttling disabled. Delayed TCP acknowledgements are
+disabled too, because they add 44 ms to each of Pacemaker's sequential requests, or a third of a second per probe. With
+--delayed-acks, 100 services need --limit 900. Each product keeps its default node-action-limit, because Pacekeeper's
+value of 64 makes Pacemaker several times slower.
 
-Debian's pacemaker-remote can't be installed beside pacemaker: it is fetched and unpacked for the run.
+Debian's pacemaker-remote package conflicts with pacemaker, so it is downloaded and unpacked for the run.
 """
 
 import argparse
@@ -54,11 +53,11 @@ _ON_REMOTES = (
 )
 
 Placed = Callable[[dict[str, str]], bool]
-"""Whether all is in its place, by the node of each active resource."""
+"""A test of whether all resources are in place, given the node of each active resource."""
 
 
 class Run(msgspec.Struct, frozen=True):
-    """One cluster's life; times in milliseconds."""
+    """The results of one run. Times are in milliseconds."""
 
     connected: int
     started: int
@@ -77,7 +76,7 @@ ROWS = {
 
 
 class OurSite:
-    """Pacekeeper on members and remote machines."""
+    """A Pacekeeper cluster with remote nodes."""
 
     def __init__(self, lab: Lab, remotes: list[str]) -> None:
         self.cluster = Ours(lab)
@@ -91,7 +90,7 @@ class OurSite:
         _start_members(self.cluster, _document(lab).replace("</nodes>", f"{entries}</nodes>"))
 
     def _start_machines(self, lab: Lab) -> list[str]:
-        """Their fingerprints."""
+        """Start the remote nodes and return their certificate fingerprints."""
         machines = [add_machine(lab, name) for name in self.remotes]
         for each in machines:
             each.boot()
@@ -99,7 +98,7 @@ class OurSite:
         return [each.fingerprint for each in machines]
 
     def connection(self, name: str) -> str:
-        """Its primitive."""
+        """Return the XML of a remote node's connection resource."""
         return service.primitive(name, CONNECTION, "10s", server=self.cluster.lab[name].address)
 
     def load(self, member: str, section: str, xml: str) -> None:
@@ -108,12 +107,12 @@ class OurSite:
             client.apply([Request("replace", section=section, xml=xml.encode())])
 
     def document(self, member: str) -> bytes:
-        """The whole CIB."""
+        """Return the complete CIB."""
         with Client.connect(self.cluster.lab[member].directories()) as client:
             return client.query()
 
     def rested_at(self, member: str, since_ms: int, until_ms: int, placed: Placed) -> int | None:
-        """When nothing was left to do; None while not all is in its place."""
+        """Return the time at which the cluster became idle, or None if resources are not yet in place."""
         with Client.connect(self.cluster.lab[member].directories()) as client:
             client.wait_idle(max(1, until_ms - boottime_ms()))
             at = boottime_ms()
@@ -121,7 +120,7 @@ class OurSite:
 
 
 class LightSite(OurSite):
-    """Pacekeeper on members; all machines are one process on one node, and share its certificate."""
+    """A Pacekeeper cluster whose remote nodes share one process and one certificate."""
 
     def _start_machines(self, lab: Lab) -> list[str]:
         host = add_machine(lab, "machines")
@@ -132,13 +131,13 @@ class LightSite(OurSite):
         return [host.fingerprint] * len(self.remotes)
 
     def connection(self, name: str) -> str:
-        """Its primitive."""
+        """Return the XML of a remote node's connection resource."""
         address, port = self.cluster.lab["machines"].address, FIRST_PORT + self.remotes.index(name)
         return service.primitive(name, CONNECTION, "10s", server=address, port=str(port))
 
 
 class PeerSite:
-    """Pacemaker on members, pacemaker-remoted on the machines."""
+    """A Pacemaker cluster with remote nodes."""
 
     def __init__(self, lab: Lab, remotes: list[str], daemon: Path) -> None:
         self.cluster = Peer(lab)
@@ -155,7 +154,7 @@ class PeerSite:
         _start_members(self.cluster, _document(lab))
 
     def connection(self, name: str) -> str:
-        """Its primitive."""
+        """Return the XML of a remote node's connection resource."""
         return service.primitive(name, CONNECTION, "10s", server=self.cluster.lab[name].address)
 
     def load(self, member: str, section: str, xml: str) -> None:
@@ -163,11 +162,14 @@ class PeerSite:
         self.cluster.load(member, section, xml)
 
     def document(self, member: str) -> bytes:
-        """The whole CIB."""
+        """Return the complete CIB."""
         return self.cluster.tool(member, "cibadmin", "--query").encode()
 
     def rested_at(self, member: str, since_ms: int, until_ms: int, placed: Placed) -> int | None:
-        """The same, as its log says: its tools, which take part of the processor, are asked only once it was idle."""
+        """Return the logged time at which the cluster became idle, or None if resources are not yet in place.
+
+        Pacemaker's tools run only once it is idle, because they would compete for the CPU.
+        """
         if not self._was_idle(member) or self.cluster.idle_at(since_ms) is None:
             return None
         if not placed(self.cluster.status(member)[1]):
@@ -176,13 +178,13 @@ class PeerSite:
         return self.cluster.idle_at(since_ms)
 
     def _was_idle(self, dc: str) -> bool:
-        """Whether its last change of state was that; to take its logs of many MB apart each time would slow it."""
+        """Return whether the DC's last logged state is idle, without parsing the whole log."""
         log = self.cluster.lab[dc].file(PACEMAKER_LOG).read_bytes()
         return b"-> S_IDLE" in log[log.rfind(b"State transition") :].partition(b"\n")[0]
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not do what it should."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(
         prog="python -m bench.remote_nodes", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
@@ -246,7 +248,7 @@ def _measure(site: OurSite | PeerSite, services: list[str], provider: str, place
     site.load(dc, "constraints", _constraints(dc, holder, places))
 
     def rest(what: str, since_ms: int, placed: Placed) -> int:
-        """How long it took."""
+        """Wait until the resources are in place and return the elapsed milliseconds."""
         while (at := site.rested_at(dc, since_ms, since_ms + limit_ms, placed)) is None:
             _pause(since_ms + limit_ms, f"not in {limit_ms // 1000} s (--limit): {what}", LOOK_S)
         say(f"  {what} after {at - since_ms} ms")
@@ -289,7 +291,7 @@ def _pause(until_ms: int, failure: str, seconds: float) -> None:
 
 
 def _starts(document: bytes) -> set[str]:
-    """The keys of the services' last starts."""
+    """Return the transition keys of the services' latest starts."""
     entries = etree.fromstring(document).iterfind(".//lrm_resource[@type='Dummy']/lrm_rsc_op[@operation='start']")
     return {entry.get("transition-key", "") for entry in entries}
 

@@ -1,13 +1,13 @@
-"""The policy engine on generated clusters: its warm worker against crm_simulate, and against its own growth.
+"""Measures the scheduler's CPU time on generated clusters and compares it with Pacemaker's crm_simulate.
 
 usage: python -m bench.scheduling [--largest N] [--repeat N]
 
-Two questions: `start`, where everything is to be probed and started, and `lost`, where all of that runs and one node is
-gone; and of clusters with resources of every kind (see bench.generated) `mixed idle`, `mixed lost` and `mixed cold`.
-Figures are processor milliseconds, which other load on the machine disturbs least. Ours: reading the document and
-deciding in a worker process that runs already, as it does beside a DC, and deciding alone (the worker is kept up to
-date by patches). The peer's: the whole process crm_simulate, its start and printing included (its scheduler daemon has
-no door of its own); what it takes for an empty cluster is shown so that it can be taken off.
+In the case `start`, every resource must be probed and started. In `lost`, all are running and one node has failed. The
+`mixed` cases use all kinds of resource (see bench.generated).
+
+Pacekeeper is measured in a running worker, as on a DC, both with and without loading the CIB. Pacemaker's scheduler
+daemon cannot be called directly, so the whole crm_simulate process is measured. Its time for an empty cluster is
+printed so that it can be subtracted.
 """
 
 import argparse
@@ -41,7 +41,7 @@ NOW = 1_700_000_000
 
 
 class Figure(msgspec.Struct, frozen=True):
-    """One cluster, one question; processor milliseconds. `peer` is 0 where there is none."""
+    """The CPU milliseconds for one cluster and case. `peer` is 0 if Pacemaker was not measured."""
 
     question: str
     primitives: int
@@ -53,7 +53,7 @@ class Figure(msgspec.Struct, frozen=True):
 
 
 def main() -> int:
-    """Measure and print."""
+    """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.scheduling", description=__doc__)
     parser.add_argument("--largest", type=int, default=SIZES[-1], help="the most primitives")
     parser.add_argument("--repeat", type=int, default=5)
@@ -111,7 +111,7 @@ def _figure(question: str, primitives: int, nodes: int, file: Path, repeat: int,
 
 
 def _peer_actions(file: Path) -> int:
-    """How many actions the peer's graph for the same cluster has."""
+    """Return the number of actions in Pacemaker's transition for a CIB file."""
     graph = file.with_suffix(".graph")
     _simulate_ms(file, "--run", "--save-graph", str(graph))
     return graph.read_text().count("<synapse ")
@@ -144,7 +144,7 @@ def _report(figures: list[Figure]) -> str:
 
 
 class WarmWorker:
-    """The policy engine's process, asked over its pipes as a controller does."""
+    """A scheduler process that is driven through its pipes, as by a controller."""
 
     def __init__(self) -> None:
         self._process = subprocess.Popen(
@@ -162,7 +162,7 @@ class WarmWorker:
         self._process.wait()
 
     def ask(self, request: Schedule, *before: LoadDocument | ApplyPatch) -> Outcome:
-        """Send it all, wait for the one answer."""
+        """Send the messages in `before` and then the request, and return the result."""
         assert self._process.stdin is not None
         assert self._process.stdout is not None
         messages: list[WorkerRequest] = [*before, request]
@@ -180,18 +180,18 @@ class WarmWorker:
                 return answer
 
     def timed_ms(self, *before: LoadDocument | ApplyPatch) -> float:
-        """The worker's processor time for one question."""
+        """Return the CPU milliseconds of one scheduler run."""
         return self.timed(Schedule(1, NOW), *before)[0]
 
     def timed(self, request: Schedule, *before: LoadDocument | ApplyPatch) -> tuple[float, Outcome]:
-        """The worker's processor time (ms) until it has answered, and its answer."""
+        """Return the CPU milliseconds and the result of one scheduler run."""
         self._wait_until_idle()
         begun = self._cpu_ms()
         outcome = self.ask(request, *before)
         return self._cpu_ms() - begun, outcome
 
     def _wait_until_idle(self) -> None:
-        """What the worker tidies up after an answer does not count for the next."""
+        """Wait until the worker sleeps, so that its cleanup is not counted towards the next run."""
         end = time.monotonic() + 60
         while Path(f"/proc/{self._process.pid}/stat").read_text().rpartition(")")[2].split()[0] != "S":
             if time.monotonic() > end:
@@ -203,7 +203,7 @@ class WarmWorker:
 
 
 def _simulate_ms(file: Path, *options: str) -> float:
-    """The processor time of one crm_simulate."""
+    """Return the CPU milliseconds of one crm_simulate run."""
     command = [f"{TOOLS}/crm_simulate", "--xml-file", str(file), *(options or ("--run",))]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
         _, status, usage = os.wait4(process.pid, 0)

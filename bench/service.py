@@ -1,4 +1,4 @@
-"""The service of the example as a configuration that Pacekeeper and Pacemaker both read: one text for both."""
+"""Builds the example web service as CIB XML that both Pacekeeper and Pacemaker accept."""
 
 GROUP = "web"
 RESOURCES = ("address", "disk", "httpd")
@@ -12,7 +12,7 @@ OPTIONS = (
 
 
 def resources(device: str, provider: str) -> str:
-    """Address, file system and web server; `provider` has the agents IPaddr2 and Filesystem."""
+    """Return a group with a virtual IP, a file system and a web server, using the OCF agents of `provider`."""
     address = primitive(
         "address", f'class="ocf" provider="{provider}" type="IPaddr2"', "5s", ip=ADDRESS, cidr_netmask="16", nic="eth0"
     )
@@ -29,7 +29,7 @@ def resources(device: str, provider: str) -> str:
 
 
 def defaults() -> str:
-    """Nothing moves back by itself."""
+    """Return resource defaults that disable automatic failback."""
     return (
         '<rsc_defaults><meta_attributes id="defaults"><nvpair id="defaults-stickiness" name="resource-stickiness" '
         'value="INFINITY"/></meta_attributes></rsc_defaults>'
@@ -39,7 +39,7 @@ def defaults() -> str:
 def document(
     *, ids: dict[str, str], body: str = "<resources/>", more_options: str = "", tail: str = "", fencing: bool = False
 ) -> str:
-    """A whole cib.xml. `ids`: node id -> name; `more_options`: nvpair elements."""
+    """Return a complete cib.xml. `ids` maps node ids to names, and `more_options` contains nvpair elements."""
     nodes = "".join(f'<node id="{number}" uname="{name}"/>' for number, name in ids.items())
     options = OPTIONS.format(more=more_options, fencing=str(fencing).lower())
     return (
@@ -50,7 +50,7 @@ def document(
 
 
 def primitive(name: str, agent: str, interval: str, **parameters: str) -> str:
-    """A resource with a recurring monitor."""
+    """Return the XML of a resource with a recurring monitor."""
     pairs = "".join(f'<nvpair id="{name}-{key}" name="{key}" value="{value}"/>' for key, value in parameters.items())
     attributes = f'<instance_attributes id="{name}-parameters">{pairs}</instance_attributes>' if pairs else ""
     return (

@@ -1,9 +1,9 @@
-"""How long the shell takes, beside crmsh on the same files: what people wait for all day.
+"""Compares the latency of common `crm` commands with crmsh on the same CIB files.
 
 usage: python -m bench.shell [--batches N]
 
-Each figure is for one call on a file (CIB_file), as `bench.commands` measures it. The prompt: from its start until it
-stands there and takes keys. Completion: what Tab costs at a prompt that has read the configuration, 1,000 resources.
+Commands are measured as in bench.commands. The benchmark also measures the time until the interactive prompt accepts
+input, and tab completion with 1,000 resources.
 """
 
 import argparse
@@ -34,7 +34,7 @@ LINES = ("resource move r9", "configure location l r9", "configure primitive p D
 
 
 def main() -> int:
-    """Measure and print."""
+    """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.shell", description=__doc__)
     parser.add_argument("--batches", type=int, default=5)
     options = parser.parse_args()
@@ -87,7 +87,7 @@ def main() -> int:
 
 
 def _typed_and_loaded(directory: Path, shell: str, batches: int, environment: dict[str, str]) -> str:
-    """What a long text costs on standard input, and by `load update`."""
+    """Compare the CPU time of loading a long configuration from standard input and with `load update`."""
     service = (
         "primitive a{n} Dummy op monitor interval=10s\nprimitive b{n} Dummy op monitor interval=10s\n"
         "group site{n} a{n} b{n}\nlocation at{n} site{n} 5: node1\norder after{n} Mandatory: r9 site{n}\n"
@@ -102,7 +102,7 @@ def _typed_and_loaded(directory: Path, shell: str, batches: int, environment: di
 
 
 def _prompt(shell: str, environment: dict[str, str]) -> Call:
-    """Start a shell and wait for its prompt, from which on it takes keys."""
+    """Measure the time from starting a shell until its prompt appears."""
     began = time.monotonic()
     child = pexpect.spawn(shell, env=environment, timeout=PROMPT_S, dimensions=(24, 80))
     child.expect("# ")
@@ -114,7 +114,7 @@ def _prompt(shell: str, environment: dict[str, str]) -> Call:
 
 
 def _completion(path: Path) -> str:
-    """What one answer of Tab costs, for several lines."""
+    """Measure tab completion for several command lines."""
     path.write_text(cluster(1000, 3))
     session = ShellSession(FileBackend(str(path)), out_stream=io.StringIO(), err_stream=io.StringIO(), path=[LEVEL])
     lines = []

@@ -1,13 +1,13 @@
-"""An address alone with the shortest times, beside keepalived: how soon it moves, and whether it moves for nothing.
+"""Compares virtual IP failover time and false alarms with keepalived, using minimal timeouts.
 
 usage: python -m bench.shortest [--runs N] [--calm MINUTES [--burners N]]
 
-Both tolerate a silence of 300 ms: keepalived with `advert_int 0.1` and priority 254 (keepalived.conf(5): three
-intervals, and a skew that is next to nothing then), we with that deadtime and the keepalive that `crm cluster timing`
-sets for it. Both have a real-time class. Times count from the power cut to the first answer to a client that
-asks every 20 ms.
+Both products use real-time scheduling and tolerate 300 ms of silence. keepalived uses `advert_int 0.1` and priority
+254, which gives three intervals and a negligible skew (keepalived.conf(5)). Pacekeeper uses that deadtime and the
+keepalive that `crm cluster timing` sets. Failover is timed from the power cut until a client that connects every 20 ms
+gets a response.
 
-With --calm nothing is cut: both run on the same two nodes, beside processes that keep all processors busy.
+With --calm, no fault is injected. Both products run on the same two nodes while other processes saturate the CPUs.
 """
 
 import argparse
@@ -32,7 +32,7 @@ from lab.probe import boottime_ms
 
 SILENCE_MS = 300
 SHORTEST_MS = 150
-"""The least that `crm cluster timing` proposes."""
+"""The shortest deadtime that `crm cluster timing` proposes."""
 OTHER_ADDRESS = "172.16.20.101"
 KEEPALIVED_LOG = "/var/log/keepalived-lab.log"
 KEEPALIVED_CONF = """\
@@ -55,11 +55,11 @@ vrrp_instance address {{
 """
 
 Start = Callable[[list[str]], None]
-"""Starts the daemons of nodes that have power, and returns when they could take over."""
+"""A function that starts the daemons on booted nodes and waits until they are ready for a failover."""
 
 
 def main() -> int:
-    """Measure and print; 1 when a cluster does not do what it must."""
+    """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.shortest", description=__doc__)
     parser.add_argument("--runs", type=int, default=10)
     parser.add_argument("--calm", type=float, metavar="MINUTES", help="count false alarms for so long")
@@ -81,7 +81,7 @@ def main() -> int:
 
 
 def compare(program: str | None, runs: int) -> str:
-    """Each in a lab of its own."""
+    """Measure each product in its own lab and return the table."""
     makers: dict[str, Callable[[Lab], Start]] = {
         f"Pacekeeper, deadtime {SHORTEST_MS} ms": lambda lab: _ours(lab, SHORTEST_MS),
         f"Pacekeeper, deadtime {SILENCE_MS} ms": lambda lab: _ours(lab, SILENCE_MS),
@@ -105,7 +105,7 @@ def _cuts(make: Callable[[Lab], Start], runs: int) -> list[int]:
         def answers() -> None:
             since = boottime_ms() + 100
             lab.wait_for("the address answers", lambda: probe.answering("address", since), ANSWER_S)
-            time.sleep(SETTLE_S + random.random())  # a cut comes anywhere between two signs of life
+            time.sleep(SETTLE_S + random.random())  # Randomise the cut's position between two heartbeats.
 
         found = []
         for _ in range(runs):
@@ -121,7 +121,7 @@ def _cuts(make: Callable[[Lab], Start], runs: int) -> list[int]:
 
 
 def calm(program: str | None, minutes: float, burners: int) -> str:
-    """How often each has taken the other node for lost, while nothing happened to it."""
+    """Count how often each product wrongly declares a healthy peer lost."""
     with ExitStack() as stack:
         lab = stack.enter_context(Lab.create(NODES))
         starts = [_ours(lab, SILENCE_MS)]
@@ -148,7 +148,7 @@ def calm(program: str | None, minutes: float, burners: int) -> str:
 
 
 def _ticks() -> tuple[int, int]:
-    """Of all processors: idle, and in all."""
+    """Return the idle and total clock ticks of all CPUs."""
     ticks = [int(word) for word in Path("/proc/stat").read_text().split()[1:9]]
     return ticks[3] + ticks[4], sum(ticks)
 
