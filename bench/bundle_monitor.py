@@ -63,7 +63,7 @@ def main() -> int:
     )
     parser.add_argument("--monitors", type=int, default=20)
     parser.add_argument("--only", choices=("ours", "peer"))
-    parser.add_argument("--peer-remoted", type=Path, metavar="FILE", help="in the place of Debian's")
+    parser.add_argument("--peer-remoted", type=Path, metavar="FILE", help="use this pacemaker-remoted binary")
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available() or containers.missing():
@@ -90,9 +90,9 @@ def main() -> int:
     except LabError as error:
         sys.stderr.write(f"bundle_monitor: {error}\n")
         return 1
-    names = ("exec-time of a monitor, ms", "from one to the next, ms")
+    names = ("exec-time of a monitor, ms", "monitor period, ms")
     rows = [(name, cell(we), cell(they), ratio(we, they)) for name, we, they in zip(names, ours, peer, strict=True)]
-    say("\n" + table([("", "Pacekeeper", "Pacemaker", "Pacemaker takes"), *rows]))
+    say("\n" + table([("", "Pacekeeper", "Pacemaker", "Pacemaker / Pacekeeper"), *rows]))
     return 0
 
 
@@ -141,7 +141,7 @@ def _exec_time(cluster: Ours | Peer, interval_s: int) -> int:
             return int(entry.attrib["exec-time"])
     status = ("crm_mon", "-1", "--inactive")
     seen = cluster.tool(NODE, *status) if isinstance(cluster, Peer) else cluster.lab[NODE].run(status).stdout
-    raise LabError(f"no monitor succeeds in the bundle:\n{seen}")
+    raise LabError(f"no monitor succeeded in the bundle:\n{seen}")
 
 
 def _cibadmin(cluster: Ours | Peer, *arguments: str) -> str:

@@ -36,7 +36,7 @@ from ipc.directories import NodeDirectories
 from lab.loopback import LoopbackCluster, free_port
 from lab.namespaces.node import COMMANDS, LabError
 
-RECORDED = "tools of Pacemaker on three nodes, recorded: 38/s at 3 KB, 24/s at 64 KB, 0.6/s at 2.7 MB"
+RECORDED = "recorded rates of Pacemaker's tools on three nodes: 38/s at 3 KB, 24/s at 64 KB, 0.6/s at 2.7 MB"
 ADDRESSES = {"node1": "127.0.0.93", "node2": "127.0.0.94", "node3": "127.0.0.95"}
 SETTINGS = "keepalive 200ms\ndeadtime 10\nwarntime 5\ndebug 1\ninitdead 10\n"
 START_S = 120.0
@@ -98,9 +98,9 @@ class Node(NamedTuple):
 def main() -> int:
     """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.cib_writes", description=__doc__)
-    parser.add_argument("--primitives", default="4,100,1500", help="sizes of the configuration")
-    parser.add_argument("--seconds", type=float, default=3.0, help="how long each kind of write lasts")
-    parser.add_argument("--ahead", action="store_true", help="go ahead of other programs of this machine (root)")
+    parser.add_argument("--primitives", default="4,100,1500", help="comma-separated numbers of primitives")
+    parser.add_argument("--seconds", type=float, default=3.0, help="duration of each write test")
+    parser.add_argument("--ahead", action="store_true", help="use real-time priority (requires root)")
     options = parser.parse_args()
     clean_up_on_sigterm()
     say(f"{machine()}\nstatus/s: one client with {IN_FLIGHT} in flight; config/s: {WRITERS} clients")
@@ -143,7 +143,7 @@ def _measure(primitives: int, directory: Path, seconds: float, *, ahead: bool = 
         with Client.connect(at.directories) as client:
             size = len(client.query())
             first = client.query("//nvpair[@id='r0-fake']")
-            assert first, "the element that is asked for is there"
+            assert first, "the queried element is missing"
             return [
                 f"{size / 1024:.0f}",
                 f"{_status_in_flight(at, seconds):.0f}",

@@ -43,14 +43,14 @@ def main() -> int:
             say(f"left out: Pacemaker and Corosync: {reason}")
         else:
             found["Pacemaker, dc-deadtime 1s"] = _repeat(_peer_with_short_wait, options.runs)
-            found["Pacemaker as it comes"] = _repeat(_peer, min(options.runs, 3))
+            found["Pacemaker, default settings"] = _repeat(_peer, min(options.runs, 3))
     except KeyboardInterrupt:
         return 130
     except (LabError, TimeoutError) as error:
         sys.stderr.write(f"cold_start: {error}\n")
         return 1
     ours = found["Pacekeeper"]
-    rows = [("ms to idle with a DC", "median (least … most)", "peer / Pacekeeper")]
+    rows = [("ms to idle with a DC", "median (min … max)", "peer / Pacekeeper")]
     rows += [(title, cell(values), "" if values is ours else ratio(ours, values)) for title, values in found.items()]
     say("\n" + table(rows) + ("" if reason else f"Pacemaker: {versions()}\n"))
     return 0
@@ -94,7 +94,7 @@ def _start_peer(lab: Lab, document: str) -> int:
     cluster.settle(NODES[0], online=len(NODES))
     idle = cluster.idle_at(begun)
     if idle is None:
-        raise LabError("no log of the peer says that a DC became idle")
+        raise LabError("Pacemaker's logs do not show that a DC became idle")
     return idle - begun
 
 

@@ -61,7 +61,7 @@ def main() -> int:
     if absent:
         say(f"left out: Debian's tools: {absent}")
     rows: list[tuple[str, ...]] = [
-        ("ms for one call", "processor: ours", "Debian's", "ours / Debian's", "elapsed: ours", "Debian's")
+        ("ms for one call", "CPU: ours", "Debian's", "ours / Debian's", "elapsed: ours", "Debian's")
     ]
     try:
         _on_a_file(options.batches, not absent, rows)
@@ -122,7 +122,7 @@ def _carriers(node: Node) -> list[int]:
         if found and Path(f"/proc/{found[0]}/root/run/pacekeeper/tools.socket").exists():
             return [min(found)]
         time.sleep(0.1)
-    raise LabError("no process has the tools in memory: were they installed without a C compiler?")
+    raise LabError("the tool server is not running; check that Pacekeeper was installed with a C compiler")
 
 
 def _processor_s(server: int) -> float:

@@ -75,7 +75,7 @@ def main() -> int:
         head = ["nodes, primitives", "state", "controller", "first page", "memory, MB", "first page, KB"]
         say(table([head, *(_outlined(*size, situation) for size in sizes for situation in ("idle", "lost"))]))
         return 0
-    rows = [["nodes, primitives", "state", *_COLUMNS, "now, KB", "list, KB"]]
+    rows = [["nodes, primitives", "state", *_COLUMNS, "overview, KB", "list, KB"]]
     for nodes, primitives in sizes:
         for situation in ("idle", "lost"):
             document = mixed(nodes, primitives, situation, fencing=True).encode()
@@ -169,7 +169,7 @@ def _outlined(nodes: int, primitives: int, situation: str) -> list[str]:
     answers: list[Outline] = []
     controller = _spent(lambda: answers.append(outline(AskOutline(1), document, seen)))
     if not answers[0].stamp:
-        sys.exit(f"{nodes} nodes with {primitives} primitives are no large cluster")
+        sys.exit(f"a cluster of {nodes} nodes and {primitives} primitives is too small for --outline")
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as apart:
         figures = apart.submit(_first_page, answers[0]).result()
     return [f"{nodes}, {primitives}", situation, *(f"{each:.0f}" for each in (controller, *figures))]

@@ -45,24 +45,24 @@ class Measured(msgspec.Struct, frozen=True):
 
 
 ROWS: dict[str, Callable[[Measured], list[float]]] = {
-    "power cut to the loss being known, ms": lambda one: [move.dead for move in one.moves],
-    "from there to the address, ms": lambda one: [move.address - move.dead for move in one.moves],
-    "power cut to the address, ms": lambda one: [move.address for move in one.moves],
-    "power cut to the page, ms": lambda one: [move.page for move in one.moves],
+    "power cut to detection, ms": lambda one: [move.dead for move in one.moves],
+    "detection to virtual IP, ms": lambda one: [move.address - move.dead for move in one.moves],
+    "power cut to virtual IP, ms": lambda one: [move.address for move in one.moves],
+    "power cut to web page, ms": lambda one: [move.page for move in one.moves],
     "start, ms": lambda one: [one.start_ms],
-    "memory at rest, PSS MiB": lambda one: [one.pss_mib],
-    "processor at rest, % of a core": lambda one: [one.percent],
-    "a write, ms": lambda one: [one.write_ms],
+    "idle memory, PSS MiB": lambda one: [one.pss_mib],
+    "idle CPU, % of a core": lambda one: [one.percent],
+    "configuration change, ms": lambda one: [one.write_ms],
 }
 
 
 def main() -> int:
     """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.engines", description=__doc__)
-    parser.add_argument("--runs", type=int, default=5, help="power cuts")
-    parser.add_argument("--seconds", type=int, default=10, help="over which processor time is counted")
+    parser.add_argument("--runs", type=int, default=5, help="number of power cuts")
+    parser.add_argument("--seconds", type=int, default=10, help="duration of the idle CPU measurement")
     parser.add_argument("--only", choices=CONTESTANTS, action="append")
-    parser.add_argument("--agents", choices=("ours", "debian"), default="ours", help="whose agents Pacekeeper runs")
+    parser.add_argument("--agents", choices=("ours", "debian"), default="ours", help="the agents that Pacekeeper uses")
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available() or missing():
@@ -97,7 +97,7 @@ def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
         start_ms = boottime_ms() - begun
         say(f"  started in {start_ms} ms")
         node = lab[failover.active_node(lab)]
-        held, percent = memory.look(node, "at rest", seconds)
+        held, percent = memory.look(node, "idle", seconds)
         write_ms = _write_ms(node, TOOLS if key == "peer" else str(COMMANDS))
         say(f"  a write: {write_ms:.1f} ms")
         return Measured(start_ms, held.pss_kib / 1024, percent, write_ms, failover.cut_in_turn(lab, cluster, runs))
@@ -117,7 +117,7 @@ def report(found: dict[str, Measured]) -> str:
     if not compared:
         return "\n" + table(rows)
     verdict = "holds" if shares[1] <= SHARE_MAX else "DOES NOT HOLD"
-    return f"\n{table(rows)}from Corosync's word to the address at most {SHARE_MAX} of Pacemaker's time: {verdict}\n"
+    return f"\n{table(rows)}detection to virtual IP takes at most {SHARE_MAX} of Pacemaker's time: {verdict}\n"
 
 
 def _wait_for_all(lab: Lab) -> None:

@@ -129,7 +129,7 @@ def cut_in_turn(lab: Lab, cluster: Contestant, runs: int) -> list[Move]:
 
 def report(moves: dict[str, list[Move]]) -> str:
     """Format the median, minimum and maximum times, and their ratios between the products."""
-    rows = [("ms from the cut", "known dead", "address", "page", "address after known", "DC hit")]
+    rows = [("ms from the cut", "detection", "address", "page", "detection to address", "DC hit")]
     for title, runs in moves.items():
         rows.append(
             (
@@ -170,12 +170,12 @@ def _cut(lab: Lab, cluster: Contestant, probe: Recording, active: str, survivor:
     deadline = time.monotonic() + ANSWER_S
     while not probe.answering("page", cut + 100):
         if time.monotonic() > deadline:
-            raise LabError(f"{survivor} does not take over within {ANSWER_S:.0f} s")
+            raise LabError(f"{survivor} did not take over within {ANSWER_S:.0f} s")
         time.sleep(0.05)
     time.sleep(SETTLE_S)
     lost = cluster.lost_at(survivor, cut)
     if lost is None:
-        raise LabError(f"{survivor} took over, but its log does not say when {active} was lost")
+        raise LabError(f"{survivor} took over, but did not log the loss of {active}")
     return Move(
         lost - cut, first_answer(probe, "address", cut), first_answer(probe, "page", cut), coordinator == active
     )
@@ -204,7 +204,7 @@ def _answering(probe: Recording) -> None:
     since, deadline = boottime_ms(), time.monotonic() + ANSWER_S
     while not probe.answering("page", since):
         if time.monotonic() > deadline:
-            raise LabError("the page does not answer although everything runs")
+            raise LabError("all resources are running, but the web server is not responding")
         time.sleep(0.05)
     time.sleep(SETTLE_S)
 

@@ -104,17 +104,17 @@ def _cut(lab: Lab, cluster: Contestant, file: Path, active: str, survivor: str) 
     deadline = time.monotonic() + ANSWER_S
     while STARTED not in (seen := {note.what: note.at_ms for note in _notes(file) if note.at_ms >= cut}):
         if time.monotonic() > deadline:
-            raise LabError(f"{survivor} does not take over within {ANSWER_S:.0f} s")
+            raise LabError(f"{survivor} did not take over within {ANSWER_S:.0f} s")
         time.sleep(0.05)
     lost = cluster.lost_at(survivor, cut)
     if lost is None:
-        raise LabError(f"{survivor} took over, but its log does not say when {active} was lost")
+        raise LabError(f"{survivor} took over, but did not log the loss of {active}")
     return Fencing(round(seen["fence-begin"] - lost, 1), round(seen[STARTED] - seen["fence-end"], 1))
 
 
 def report(fencings: dict[str, list[Fencing]]) -> str:
     """Format the median, minimum and maximum times, and their ratios between the products."""
-    rows = [("ms", "lost to agent", "answer to service")]
+    rows = [("ms", "node loss to agent start", "agent exit to service start")]
     for title, runs in fencings.items():
         rows.append((title, cell([each.asked for each in runs]), cell([each.used for each in runs])))
     if len(fencings) == 2:

@@ -32,7 +32,7 @@ QUIET_S = 3.0
 LOOK_S = 0.25
 PROVIDERS = {"ours": "pacekeeper", "debian": "pacemaker"}
 MONITORED = "//lrm_rsc_op[@operation='monitor'][@interval='10000'][@rc-code='0']"
-HEADING = ("", "s", "processor s", "ms an operation", "processor ms an operation", "% of a core at rest")
+HEADING = ("", "s", "CPU s", "ms per operation", "CPU ms per operation", "idle CPU %")
 OTHERS = "others"
 """The label for all processes that are not cluster daemons."""
 _DAEMON = re.compile(r"(?:-m |from )((?:heartbeat|crmd|lrmd|pengine)[\w.]*)|(?:^|/)(corosync|pacemaker[\w-]*)(?: |$)")
@@ -43,10 +43,10 @@ def main() -> int:
     """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.many", description=__doc__)
     parser.add_argument("--nodes", type=int, default=3)
-    parser.add_argument("--resources", default="100,500", help="how many; one measurement for each number")
-    parser.add_argument("--seconds", type=int, default=0, help="over which processor time is counted at rest")
-    parser.add_argument("--agents", choices=PROVIDERS, default="ours", help="whose agent Pacekeeper runs")
-    parser.add_argument("--alone", action="store_true", help="without the peer")
+    parser.add_argument("--resources", default="100,500", help="comma-separated numbers of resources")
+    parser.add_argument("--seconds", type=int, default=0, help="duration of the idle CPU measurement")
+    parser.add_argument("--agents", choices=PROVIDERS, default="ours", help="the agent that Pacekeeper uses")
+    parser.add_argument("--alone", action="store_true", help="measure only Pacekeeper")
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available():
@@ -54,7 +54,7 @@ def main() -> int:
         return 0
     say(machine())
     contestants: list[type[Ours] | type[Peer]] = [Ours]
-    if reason := "not asked for" if options.alone else missing():
+    if reason := "--alone was given" if options.alone else missing():
         say(f"left out: Pacemaker and Corosync: {reason}")
     else:
         contestants.append(Peer)
@@ -91,13 +91,13 @@ def _measure(make: type[Ours] | type[Peer], nodes: int, count: int, provider: st
         ended = _ours_started(cluster, xml) if isinstance(cluster, Ours) else _peer_started(cluster, xml, begun)
         used, took_ms = used_ms(lab.nodes.values()) - before, ended - begun
         _check(cluster, count)
-        _say_shares(f"{title}, started, processor ms an operation", used, operations)
+        _say_shares(f"{title}, starting, CPU ms per operation", used, operations)
         rest = ""
         if seconds:
             before = used_ms(lab.nodes.values())
             time.sleep(seconds)
             resting = used_ms(lab.nodes.values()) - before
-            _say_shares(f"{title}, at rest, % of a core", resting, 10 * seconds)
+            _say_shares(f"{title}, idle, % of a core", resting, 10 * seconds)
             rest = f"{resting.total() / 10 / seconds:.1f}"
     seconds_and_shares = [f"{spent / 1000:.1f}" for spent in (took_ms, used.total())]
     seconds_and_shares += [f"{spent / operations:.1f}" for spent in (took_ms, used.total())]
@@ -128,7 +128,7 @@ def _peer_started(cluster: Peer, xml: str, begun: int) -> int:
     cluster.load("node1", "resources", xml)
     while (idle := cluster.idle_at(begun)) is None:
         if boottime_ms() > begun + LIMIT_MS:
-            raise LabError("the peer's resources do not start")
+            raise LabError("timed out waiting for Pacemaker to start the resources")
         time.sleep(LOOK_S)
     return idle
 
@@ -141,7 +141,7 @@ def _check(cluster: Ours | Peer, count: int) -> None:
     else:
         found = cluster.tool("node1", "cibadmin", "--query", "--xpath", MONITORED)
     if (running := found.count("<lrm_rsc_op ")) != count:
-        raise LabError(f"{running} of {count} resources run")
+        raise LabError(f"only {running} of {count} resources are running")
 
 
 def _say_shares(title: str, used: Counter[str], by: float) -> None:

@@ -39,7 +39,7 @@ class Held(msgspec.Struct, frozen=True):
 def main() -> int:
     """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.memory", description=__doc__)
-    parser.add_argument("--seconds", type=int, default=20, help="over which processor time is counted")
+    parser.add_argument("--seconds", type=int, default=20, help="duration of the CPU measurement")
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available():
@@ -63,7 +63,7 @@ def main() -> int:
     except LabError as error:
         sys.stderr.write(f"memory: {error}\n")
         return 1
-    rows = [("all daemons of a node", "PSS MiB", "private MiB", "processor %")]
+    rows = [("all daemons of a node", "PSS MiB", "private MiB", "CPU %")]
     rows += [
         (title, f"{held.pss_kib / 1024:.1f}", f"{held.own_kib / 1024:.1f}", f"{percent:.2f}")
         for title, (held, percent) in totals.items()

@@ -38,26 +38,26 @@ QUIET_S = 10.0
 HEADING = (
     "nodes",
     "s to idle",
-    "% of a core for each at rest",
-    "s beyond deadtime to a decision",
-    "Corosync: s to a view",
+    "idle CPU % per node",
+    "s from detection to idle",
+    "Corosync: s to full membership",
 )
-NEVER = f"not in {LIMIT_MS // 1000}"
+NEVER = f"over {LIMIT_MS // 1000}"
 
 
 def main() -> int:
     """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.nodes", description=__doc__)
-    parser.add_argument("--nodes", default="16,32,48,64,100", help="how many; one measurement for each number")
-    parser.add_argument("--gap", type=float, default=1.0, metavar="S", help="between two starts, above 64 nodes")
-    parser.add_argument("--seconds", type=int, default=10, help="over which processor time is counted at rest")
-    parser.add_argument("--alone", action="store_true", help="without the peer")
-    parser.add_argument("--logs", type=Path, metavar="DIR", help="keep our nodes' logs there")
-    parser.add_argument("--simulated", type=int, metavar="N", help="instead: so many in the simulator, in virtual time")
+    parser.add_argument("--nodes", default="16,32,48,64,100", help="comma-separated numbers of nodes")
+    parser.add_argument("--gap", type=float, default=1.0, metavar="S", help="seconds between starts with over 64 nodes")
+    parser.add_argument("--seconds", type=int, default=10, help="duration of the idle CPU measurement")
+    parser.add_argument("--alone", action="store_true", help="measure only Pacekeeper")
+    parser.add_argument("--logs", type=Path, metavar="DIR", help="save Pacekeeper's logs in DIR")
+    parser.add_argument("--simulated", type=int, metavar="N", help="simulate N nodes instead of running real ones")
     options = parser.parse_args()
     if options.simulated:
         course = begin_and_lose_one(options.simulated)
-        say(f"idle after {course.to_idle_ms} ms, a power cut decided after {course.to_decision_ms} ms")
+        say(f"idle {course.to_idle_ms} ms after the start, and {course.to_decision_ms} ms after a power cut")
         say(f"{course.elections} elections; each event takes {EVENT_US} µs of its node's processor")
         return 0
     clean_up_on_sigterm()
@@ -65,7 +65,7 @@ def main() -> int:
         say(f"left out: {reason}")
         return 0
     say(machine())
-    reason = "not asked for" if options.alone else missing()
+    reason = "--alone was given" if options.alone else missing()
     say(f"left out: Corosync: {reason}" if reason else versions())
     rows: list[tuple[str, ...]] = [HEADING]
     try:
@@ -99,7 +99,7 @@ def _cut_in_time(lab: Lab, gap_s: float) -> Iterator[None]:
         with suppress(PermissionError):
             os.sched_setscheduler(it.pid, os.SCHED_FIFO, os.sched_param(99))
         yield
-    lab.wait_for("the end of the nodes", lambda: not any(node.is_on for node in list(lab.nodes.values())[:-2]))
+    lab.wait_for("the nodes are off", lambda: not any(node.is_on for node in list(lab.nodes.values())[:-2]))
 
 
 def _ours(names: list[str], gap_s: float, seconds: int, logs: Path | None) -> tuple[str, ...]:
@@ -129,7 +129,7 @@ def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int) -> tup
     before = used_ms(lab.nodes.values())
     time.sleep(seconds)
     share = (used_ms(lab.nodes.values()) - before).total() / 10 / seconds / len(names)
-    say(f"  idle after {idle - begun} ms; {share:.2f} % of a core for each at rest")
+    say(f"  idle after {idle - begun} ms; each idle node uses {share:.2f}% of a core")
     dc = cluster.coordinator(names[0])
     victim = next(name for name in reversed(names) if name != dc)
     cut = boottime_ms()
@@ -138,7 +138,7 @@ def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int) -> tup
     decided = _idle(cluster, [name for name in names if name != victim], cut)
     lost = cluster.lost_at(dc, cut)
     if lost is None:
-        raise LabError(f"the log of {dc} does not say that {victim} was lost")
+        raise LabError(f"{dc} did not log the loss of {victim}")
     return f"{(idle - begun) / 1000:.1f}", f"{share:.2f}", f"{(decided - lost) / 1000:.2f}"
 
 

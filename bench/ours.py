@@ -48,7 +48,7 @@ class Ours:
                 if active is None or where == active:
                     return
             if time.monotonic() > deadline:
-                raise LabError(f"{name} does not settle: {state}")
+                raise LabError(f"{name} did not become idle: {state}")
             time.sleep(POLL_S)
 
     def _placements(self, name: str) -> dict[str, str]:

@@ -103,7 +103,7 @@ class Peer:
             if seen == online and (active is None or where == active):
                 break
             if time.monotonic() > deadline:
-                raise LabError(f"the peer does not settle: {seen} nodes online, resources {where}")
+                raise LabError(f"Pacemaker did not become idle: {seen} nodes online, resources {where}")
             time.sleep(POLL_S)
         self.tool(name, "crm_resource", "--wait")
 

@@ -35,9 +35,9 @@ def _fetched(directory: Path) -> Path | str:
             ["sh", "-c", script], cwd=directory, capture_output=True, text=True, timeout=FETCH_S, check=False
         )
     except subprocess.TimeoutExpired:
-        trouble = f"no answer in {FETCH_S} s"
+        trouble = f"timed out after {FETCH_S} s"
     else:
         if not done.returncode:
             return directory / DAEMON.relative_to("/")
         trouble = done.stderr.strip().rpartition("\n")[2]
-    return f"apt-get can't fetch {PACKAGE} ({trouble}): name its daemon with --peer-remoted"
+    return f"cannot download {PACKAGE} ({trouble}); give the path of pacemaker-remoted with --peer-remoted"

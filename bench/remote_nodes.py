@@ -67,11 +67,11 @@ class Run(msgspec.Struct, frozen=True):
 
 
 ROWS = {
-    "connected": "connections added, until all stand, ms",
-    "started": "services added, until all run, ms",
-    "after_cut": "power cut of the member, until all stand again, ms",
-    "after_loss": "the same from the known loss, ms",
-    "restarted": "services started anew for it",
+    "connected": "connecting to all remote nodes, ms",
+    "started": "starting all services, ms",
+    "after_cut": "power cut to reconnection, ms",
+    "after_loss": "detection to reconnection, ms",
+    "restarted": "services restarted by the failover",
 }
 
 
@@ -190,13 +190,13 @@ def main() -> int:
     )
     parser.add_argument("--remotes", type=int, default=10)
     parser.add_argument("--services", type=int, default=100)
-    parser.add_argument("--light", type=int, default=100, help="light machines; 0: none")
+    parser.add_argument("--light", type=int, default=100, help="number of lightweight remote nodes (0 to skip)")
     parser.add_argument("--runs", type=int, default=1)
-    parser.add_argument("--agents", choices=PROVIDERS, default="debian", help="whose Dummy Pacekeeper runs")
+    parser.add_argument("--agents", choices=PROVIDERS, default="debian", help="the Dummy agent that Pacekeeper uses")
     parser.add_argument("--only", choices=("ours", "peer", "light"))
-    parser.add_argument("--limit", type=int, default=300, metavar="SECONDS", help="for each step")
+    parser.add_argument("--limit", type=int, default=300, metavar="SECONDS", help="timeout for each step")
     parser.add_argument("--delayed-acks", action="store_true")
-    parser.add_argument("--peer-remoted", type=Path, metavar="FILE", help="in the place of Debian's")
+    parser.add_argument("--peer-remoted", type=Path, metavar="FILE", help="use this pacemaker-remoted binary")
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available():
@@ -218,7 +218,7 @@ def main() -> int:
     except (LabError, ClientError) as error:
         sys.stderr.write(f"remote_nodes: {error}\n")
         code = 1
-    rows = [("", "Pacekeeper", "Pacemaker", "Pacemaker takes", f"Pacekeeper, {options.light} light machines")]
+    rows = [("", "Pacekeeper", "Pacemaker", "Pacemaker / Pacekeeper", f"Pacekeeper, {options.light} lightweight nodes")]
     for field, title in ROWS.items():
         ours, peer, light = ([getattr(run, field) for run in side] for side in runs.values())
         rows.append((title, cell(ours), cell(peer), "" if field == "restarted" else ratio(ours, peer), cell(light)))
@@ -227,7 +227,7 @@ def main() -> int:
 
 
 def _run(side: str, options: argparse.Namespace, daemon: Path) -> Run:
-    say(f"{side}: the nodes start")
+    say(f"{side}: starting the nodes")
     light = side == "light"
     remotes = [f"remote{number}" for number in range(options.light if light else options.remotes)]
     services = [f"service{number}" for number in range(options.light if light else options.services)]
@@ -250,7 +250,7 @@ def _measure(site: OurSite | PeerSite, services: list[str], provider: str, place
     def rest(what: str, since_ms: int, placed: Placed) -> int:
         """Wait until the resources are in place and return the elapsed milliseconds."""
         while (at := site.rested_at(dc, since_ms, since_ms + limit_ms, placed)) is None:
-            _pause(since_ms + limit_ms, f"not in {limit_ms // 1000} s (--limit): {what}", LOOK_S)
+            _pause(since_ms + limit_ms, f"timed out after {limit_ms // 1000} s (--limit) waiting until {what}", LOOK_S)
         say(f"  {what} after {at - since_ms} ms")
         return at - since_ms
 
@@ -271,7 +271,7 @@ def _measure(site: OurSite | PeerSite, services: list[str], provider: str, place
     def taken_up(where: dict[str, str]) -> bool:
         return all_run(where) and all(where.get(name, holder) != holder for name in remotes)
 
-    connected = add("all connections stand", "".join(map(site.connection, remotes)), all_held)
+    connected = add("all remote nodes are connected", "".join(map(site.connection, remotes)), all_held)
     dummy = f'class="ocf" provider="{provider}" type="Dummy"'
     started = add("all services run", "".join(service.primitive(name, dummy, "10s") for name in services), all_run)
 
@@ -279,8 +279,8 @@ def _measure(site: OurSite | PeerSite, services: list[str], provider: str, place
     starts, cut = _starts(site.document(dc)), boottime_ms()
     lab.power_cut(holder)
     while (lost := site.cluster.lost_at(dc, cut)) is None:
-        _pause(cut + limit_ms, f"{dc} does not miss {holder}", 0.02)
-    after_loss = rest("others have the connections", lost, taken_up)
+        _pause(cut + limit_ms, f"{dc} did not detect the loss of {holder}", 0.02)
+    after_loss = rest("all connections have failed over", lost, taken_up)
     return Run(connected, started, lost - cut + after_loss, after_loss, len(_starts(site.document(dc)) - starts))
 
 

@@ -55,7 +55,7 @@ class Figure(msgspec.Struct, frozen=True):
 def main() -> int:
     """Run the benchmark and print its results."""
     parser = argparse.ArgumentParser(prog="python -m bench.scheduling", description=__doc__)
-    parser.add_argument("--largest", type=int, default=SIZES[-1], help="the most primitives")
+    parser.add_argument("--largest", type=int, default=SIZES[-1], help="maximum number of primitives")
     parser.add_argument("--repeat", type=int, default=5)
     options = parser.parse_args()
     clean_up_on_sigterm()
@@ -102,8 +102,8 @@ def _figure(question: str, primitives: int, nodes: int, file: Path, repeat: int,
     actions = len(outcome.graph.synapses)
     if with_peer and (theirs := _peer_actions(file)) != actions:
         raise RuntimeError(
-            f"not the same decision: {actions} actions here, {theirs} of crm_simulate ({question}, "
-            f"{primitives} primitives, {nodes} nodes)"
+            f"the transitions differ: Pacekeeper has {actions} actions and crm_simulate has {theirs} "
+            f"({question}, {primitives} primitives, {nodes} nodes)"
         )
     figure = Figure(question, primitives, nodes, actions, statistics.median(both), statistics.median(decide), peer)
     say(f"  {figure}")
@@ -118,7 +118,7 @@ def _peer_actions(file: Path) -> int:
 
 
 def _report(figures: list[Figure]) -> str:
-    rows = [("processor ms", "actions", "read, decide", "decide", "crm_simulate", "read, decide / peer", "growth")]
+    rows = [("CPU ms", "actions", "read, decide", "decide", "crm_simulate", "read, decide / peer", "growth")]
     smaller: dict[tuple[str, int], Figure] = {}
     for one in sorted(figures, key=lambda figure: (figure.question, figure.nodes, figure.primitives)):
         before = smaller.get((one.question, one.nodes))
@@ -172,11 +172,11 @@ class WarmWorker:
         while True:
             data = os.read(self._process.stdout.fileno(), 1 << 20)
             if not data:
-                raise RuntimeError("the policy engine's worker ended")
+                raise RuntimeError("the scheduler process exited")
             for payload in self._frames.feed(data):
                 answer = decode_reply(payload)
                 if not isinstance(answer, Outcome):
-                    raise RuntimeError(f"the policy engine refuses: {answer.reason}")
+                    raise RuntimeError(f"the scheduler rejected the request: {answer.reason}")
                 return answer
 
     def timed_ms(self, *before: LoadDocument | ApplyPatch) -> float:
@@ -195,7 +195,7 @@ class WarmWorker:
         end = time.monotonic() + 60
         while Path(f"/proc/{self._process.pid}/stat").read_text().rpartition(")")[2].split()[0] != "S":
             if time.monotonic() > end:
-                raise RuntimeError("the policy engine's worker does not come to rest")
+                raise RuntimeError("the scheduler process did not become idle")
             time.sleep(0.002)
 
     def _cpu_ms(self) -> float:

@@ -44,9 +44,7 @@ def main() -> int:
     else:
         say(f"left out: crmsh is not in {TOOLS} (Debian: crmsh)")
     say(machine())
-    rows: list[tuple[str, ...]] = [
-        ("ms for one call", "processor: ours", "crmsh", "ours / crmsh", "elapsed: ours", "crmsh")
-    ]
+    rows: list[tuple[str, ...]] = [("ms for one call", "CPU: ours", "crmsh", "ours / crmsh", "elapsed: ours", "crmsh")]
     with tempfile.TemporaryDirectory() as name:
         directory = Path(name)
         for size in (10, 500):
@@ -64,7 +62,7 @@ def main() -> int:
             ("status", "10.xml", ["status"]),
             ("resource status", "10.xml", ["resource", "status"]),
             (f"load of {LOADED} primitives and commit", "new.xml", load),
-            ("resource stop, 16 nodes and 1000 resources that run", "new.xml", stop),
+            ("resource stop, 16 nodes and 1000 running resources", "new.xml", stop),
         )
         for label, file, words in cases:
             environment = {**os.environ, "CIB_file": f"{directory}/{file}", "HOME": name}
@@ -75,7 +73,7 @@ def main() -> int:
             rows.append(row(label, found[0], found[1] if found[1:] else []))
         environment = {**os.environ, "CIB_file": f"{directory}/10.xml", "HOME": name, "TERM": "xterm"}
         prompts = [[_prompt(shell, environment) for _ in range(options.batches)] for shell in shells]
-        rows.append(row("prompt that takes keys", prompts[0], prompts[1] if prompts[1:] else []))
+        rows.append(row("time to interactive prompt", prompts[0], prompts[1] if prompts[1:] else []))
         say("\n" + table(rows))
         say(
             _typed_and_loaded(
@@ -98,7 +96,7 @@ def _typed_and_loaded(directory: Path, shell: str, batches: int, environment: di
         script = f'cp {directory}/10.xml {directory}/new.xml; exec "$0" configure {way}{directory}/long'
         costs[way] += [call.cpu_ms for call in calls(["sh", "-c", script, shell], 1, environment, list)]
     typed, loaded = map(cell, costs.values())
-    return f"{TYPED} lines, processor: {typed} ms on standard input, {loaded} ms by load update"
+    return f"{TYPED} lines, CPU: {typed} ms on standard input, {loaded} ms with load update"
 
 
 def _prompt(shell: str, environment: dict[str, str]) -> Call:

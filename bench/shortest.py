@@ -62,8 +62,8 @@ def main() -> int:
     """Run the benchmark and print its results. Return 1 if a cluster fails."""
     parser = argparse.ArgumentParser(prog="python -m bench.shortest", description=__doc__)
     parser.add_argument("--runs", type=int, default=10)
-    parser.add_argument("--calm", type=float, metavar="MINUTES", help="count false alarms for so long")
-    parser.add_argument("--burners", type=int, default=os.cpu_count(), help="0 where other work makes the load")
+    parser.add_argument("--calm", type=float, metavar="MINUTES", help="count false alarms for this long")
+    parser.add_argument("--burners", type=int, default=os.cpu_count(), help="number of CPU-bound processes for --calm")
     options = parser.parse_args()
     clean_up_on_sigterm()
     say(machine())
@@ -89,7 +89,7 @@ def compare(program: str | None, runs: int) -> str:
     if program is not None:
         makers["keepalived, advert_int 0.1"] = lambda lab: _keepalived(lab, program, service.ADDRESS)
     rows = [(title, cell(_cuts(make, runs))) for title, make in makers.items()]
-    return table([("ms from the cut to the address", "median (least … most)"), *rows])
+    return table([("ms from the cut to the address", "median (min … max)"), *rows])
 
 
 def _cuts(make: Callable[[Lab], Start], runs: int) -> list[int]:

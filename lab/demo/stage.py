@@ -85,11 +85,12 @@ class NamespaceStage:
         """Leave the cluster running and return instructions for using and stopping it."""
         self.lab.write_kept()
         return (
-            "The cluster goes on running.\n"
-            "  ./run lab enter node1     a shell on a node (crm, crm_mon and all tools are on its path)\n"
-            f"  ./run lab enter client    a shell on the client, which reaches the service: http://{SERVICE}/\n"
-            "  ./run lab kill node1      a power cut; ./run lab start node1 brings it back\n"
-            "  ./run lab stop            ends it and cleans up\n"
+            f"The cluster is still running. You can use these commands:\n"
+            "  ./run lab enter node1     # open a shell on node1, with crm and the other tools\n"
+            f"  ./run lab enter client    # open a shell on the client, which can reach http://{SERVICE}/\n"
+            "  ./run lab kill node1      # cut the power of node1\n"
+            "  ./run lab start node1     # start node1 again\n"
+            "  ./run lab stop            # stop and remove the cluster\n"
         )
 
     def console(self, node: str) -> str:
